@@ -13,6 +13,6 @@ fi
 # Tests wait more than they work. "make verify" vets.
 test=(go test $race -vet=off -timeout 20m -parallel 8)
 [ $# -eq 0 ] || exec "${test[@]}" "$@"
-"${test[@]}" ./...
-cd hack/controller-runtime # a module of its own, for its dependencies
-"${test[@]}" ./...
+for module in . hack/system hack/controller-runtime; do
+  (cd $module && "${test[@]}" ./...)
+done

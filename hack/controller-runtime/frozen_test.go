@@ -7,9 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+
 	"github.com/steadwatch/steadwatch/hack/faultproxy"
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
 )
 
 // A watch that stands still, over a connection that answers pings. client-go waits for ever.
@@ -24,9 +25,9 @@ func TestFrozen(t *testing.T) {
 	options := cache.Options{DefaultNamespaces: map[string]cache.Config{"frozen": {}}}
 	apart, guarded := proxy.Config(), proxy.Config()
 	apart.Proxy = http.ProxyFromEnvironment // client-go shares connections otherwise
-	guarded.Wrap(informer.EndSilence)
+	guarded.Wrap(informer.WatchIdleTimeout)
 	plain, wrapped := start(t, apart, options), start(t, guarded, options)
-	options.NewInformer = informer.For(proxy.Config())
+	options.NewInformer = informer.NewInformerFunc(proxy.Config(), informer.Options{})
 	ours := start(t, proxy.Config(), options)
 	for _, o := range []*operator{plain, wrapped, ours} {
 		if !within(10*time.Second, func() bool { return o.saw("early") == "1s" }) {

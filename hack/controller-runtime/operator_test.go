@@ -3,6 +3,7 @@ package operator
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"sync"
@@ -15,15 +16,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
-	toolscache "k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
@@ -36,6 +34,9 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if flag.Parse(); testing.Short() {
+		return // every test needs a control plane
+	}
 	ctrl.SetLogger(zap.New(zap.UseDevMode(true)))
 	code, err := run(m)
 	if err != nil {
@@ -110,28 +111,11 @@ func start(t *testing.T, c *rest.Config, options cache.Options) *operator {
 	}
 	o := &operator{Manager: m, seen: map[string]string{}}
 	builder := ctrl.NewControllerManagedBy(m).For(&networking.ApplicationRoute{})
-	if options.NewInformer != nil && options.DefaultNamespaces == nil {
-		builder.WatchesRawSource(source.Func(o.undecodable))
-	}
 	if err := builder.Complete(o); err != nil {
 		t.Fatal(err)
 	}
 	go m.Start(t.Context())
 	return o
-}
-
-// undecodable has those reconciled too that do not fit, which nobody has to.
-func (o *operator) undecodable(ctx context.Context, queue workqueue.TypedRateLimitingInterface[ctrl.Request]) error {
-	routes, err := o.GetCache().GetInformer(ctx, &networking.ApplicationRoute{}, cache.BlockUntilSynced(false))
-	if err != nil {
-		return err
-	}
-	routes.(interface {
-		OnUndecodable(func(toolscache.ObjectName))
-	}).OnUndecodable(func(name toolscache.ObjectName) {
-		queue.Add(ctrl.Request{NamespacedName: types.NamespacedName(name)})
-	})
-	return nil
 }
 
 func within(d time.Duration, ok func() bool) bool {
@@ -143,12 +127,12 @@ func within(d time.Duration, ok func() bool) bool {
 	return true
 }
 
-// One object that does not fit keeps plain controller-runtime from reconciling any.
+// One undecodable object keeps plain controller-runtime from reconciling any.
 func TestUndecodable(t *testing.T) {
 	t.Parallel()
 	create(t, "a", map[string]string{"good": "5s", "bad": "1"})
 	plain := start(t, admin, cache.Options{})
-	ours := start(t, admin, cache.Options{NewInformer: informer.For(admin)})
+	ours := start(t, admin, cache.Options{NewInformer: informer.NewInformerFunc(admin, informer.Options{NotifyUndecodable: true})})
 	expect := func(name, want string) {
 		t.Helper()
 		if !within(30*time.Second, func() bool { return ours.saw(name) == want }) {

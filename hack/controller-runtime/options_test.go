@@ -118,7 +118,7 @@ func TestOptions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			plain := reads(t, options)
-			options.NewInformer = informer.For(admin)
+			options.NewInformer = informer.NewInformerFunc(admin, informer.Options{})
 			for what, got := range reads(t, options) {
 				ours, _ := meta.ExtractList(got)
 				theirs, _ := meta.ExtractList(plain[what])
@@ -139,7 +139,7 @@ func TestOptions(t *testing.T) {
 // The first Get of a kind makes an informer of it, with the caller's own object as an example of its type.
 func TestFirstGet(t *testing.T) {
 	create(t, "first", map[string]string{"a": "1s"})
-	c, err := cache.New(admin, cache.Options{NewInformer: informer.For(admin)})
+	c, err := cache.New(admin, cache.Options{NewInformer: informer.NewInformerFunc(admin, informer.Options{})})
 	if err != nil {
 		t.Fatal(err)
 	}

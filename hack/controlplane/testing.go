@@ -18,6 +18,7 @@ import (
 // the processes ends by itself.
 func ForTest(t testing.TB, config Config) *ControlPlane {
 	t.Helper()
+	skipIfShort(t)
 	c, err := Start(t.Context(), config)
 	requireBinaries(t, err)
 	t.Cleanup(func() {
@@ -27,6 +28,13 @@ func ForTest(t testing.TB, config Config) *ControlPlane {
 		c.Stop()
 	})
 	return c
+}
+
+func skipIfShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("needs a control plane: run it without -short")
+	}
 }
 
 func requireBinaries(t testing.TB, err error) {
@@ -44,6 +52,7 @@ func requireBinaries(t testing.TB, err error) {
 // skips or fails the test as ForTest does.
 func Binary(t testing.TB, name string) string {
 	t.Helper()
+	skipIfShort(t)
 	found, err := findBinaries(t.Context(), []string{name}, false, nil)
 	requireBinaries(t, err)
 	return found[name]
@@ -72,6 +81,7 @@ func (s *Shared) Main(m *testing.M) int {
 // ForTest does.
 func (s *Shared) ForTest(t testing.TB) *ControlPlane {
 	t.Helper()
+	skipIfShort(t)
 	s.once.Do(func() { s.plane, s.err = Start(context.Background(), s.Config) })
 	requireBinaries(t, s.err)
 	if err := s.plane.Err(); err != nil {

@@ -23,7 +23,6 @@ import (
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 	networkingclient "github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/typed/networking/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 func (w *world) applicationRoutes() networkingclient.ApplicationRouteInterface {
@@ -323,7 +322,7 @@ func TestRouteDependencies(t *testing.T) {
 	w.routeCondition("Ready", "False ServiceMissing")
 	w.routeCondition("Degraded", "False AsExpected")
 	for _, e := range w.routes.queue.Entries() {
-		if e.Last.Failing > 0 {
+		if e.Last.ConsecutiveFailures > 0 {
 			t.Errorf("something missing is an error: %+v", e)
 		}
 	}
@@ -367,8 +366,8 @@ func TestRouteDependencies(t *testing.T) {
 	w.routeCondition("DependenciesReady", "True DependenciesFound")
 
 	for _, i := range w.informers {
-		if secrets, ok := i.(*informer.Informer[*metav1.PartialObjectMetadata]); ok {
-			if cached := fmt.Sprint(secrets.GetStore().List()...); !strings.Contains(cached, "tls") || strings.Contains(cached, data) {
+		if i.String() == "secrets" {
+			if cached := fmt.Sprint(i.GetStore().List()...); !strings.Contains(cached, "tls") || strings.Contains(cached, data) {
 				t.Error(cached)
 			}
 		}

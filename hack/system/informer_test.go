@@ -2,8 +2,6 @@ package system
 
 import (
 	"errors"
-	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
+	listers "github.com/steadwatch/steadwatch/pkg/generated/listers/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -40,8 +39,7 @@ func TestUndecodable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i.OnUndecodable(func(key cache.ObjectName) { told <- "undecodable " + key.Name })
-	_, err = i.AddTypedEventHandler(cache.TypedResourceEventHandlerDetailedFuncs[*networking.ApplicationRoute]{
+	_, err = cache.NewTypedSharedIndexInformer[*networking.ApplicationRoute](i).AddTypedEventHandler(cache.TypedResourceEventHandlerDetailedFuncs[*networking.ApplicationRoute]{
 		AddFunc:    func(o *networking.ApplicationRoute, initial bool) { told <- "added " + o.Name },
 		UpdateFunc: func(_, o *networking.ApplicationRoute) { told <- "updated " + o.Name },
 		DeleteFunc: func(o cache.DeletedObject[*networking.ApplicationRoute]) { told <- "deleted " + o.GetObjectName().Name },
@@ -69,12 +67,12 @@ func TestUndecodable(t *testing.T) {
 	}
 	get := func(name, want string) {
 		t.Helper()
-		o, err := i.Get(cache.NewObjectName(namespace, name))
-		var misfit *informer.Undecodable
+		o, err := listers.NewApplicationRouteLister(i.GetIndexer()).ApplicationRoutes(namespace).Get(name)
+		var undecodable *informer.UndecodableError
 		got := ""
 		switch {
-		case errors.As(err, &misfit):
-			got = misfit.Error()
+		case errors.As(err, &undecodable):
+			got = undecodable.Error()
 		case apierrors.IsNotFound(err):
 			got = "not found"
 		case err != nil:
@@ -92,26 +90,24 @@ func TestUndecodable(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	expect("undecodable bad", "added good")
+	expect("added good")
 	get("good", "5s")
 	get("bad", `/spec/timeout is "1": time: missing unit in duration "1"`)
 	change("good", "7")
-	expect("undecodable good")
+	expect("updated good")
 	get("good", `/spec/timeout is "7": time: missing unit in duration "7"`)
 	change("bad", "2s")
-	expect("undecodable bad", "added bad") // that is over now
+	expect("added bad")
 	get("bad", "2s")
 	change("good", "8s")
-	expect("undecodable good", "updated good")
+	expect("updated good")
 	get("good", "8s")
 	change("good", "9")
-	expect("undecodable good")
+	expect("updated good")
 	if err := routes.Delete(ctx, "good", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if s := fmt.Sprint(<-told, <-told); !strings.Contains(s, "deleted good") {
-		t.Fatal(s)
-	}
+	expect("deleted good")
 	get("good", "not found")
 }
 
@@ -124,7 +120,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// An object that leaves the selector while it does not fit is gone, and one that comes into it is there.
+// An object that leaves the selector while it is undecodable is gone, and one that comes into it is there.
 func TestSelector(t *testing.T) {
 	namespace := cluster(t).Namespace(t)
 	routes := dynamic.NewForConfigOrDie(cluster(t).Config()).Resource(resource).Namespace(namespace)
@@ -147,7 +143,7 @@ func TestSelector(t *testing.T) {
 	is := func(want string) {
 		t.Helper()
 		eventually(t, want, func() bool {
-			_, err := i.Get(cache.NewObjectName(namespace, "r"))
+			_, err := listers.NewApplicationRouteLister(i.GetIndexer()).ApplicationRoutes(namespace).Get("r")
 			_, cached, _ := i.GetStore().GetByKey(namespace + "/r")
 			switch {
 			case err == nil:
@@ -155,7 +151,7 @@ func TestSelector(t *testing.T) {
 			case apierrors.IsNotFound(err):
 				return want == "gone" && !cached
 			}
-			return want == "bad" && errors.As(err, new(*informer.Undecodable))
+			return want == "bad" && errors.As(err, new(*informer.UndecodableError))
 		})
 	}
 	is("good")

@@ -145,7 +145,7 @@ func (w *world) tryEverything(p *process, listsSecrets bool) {
 	w.rollOut()
 	w.gone()
 	w.eventually("the canary to come back", func() string {
-		if strings.Contains(get("http://"+p.metrics+"/metrics"), "\nsteadwatch_canary_seen_timestamp_seconds 0\n") {
+		if strings.Contains(get("http://"+p.metrics+"/metrics"), "\nsteadwatch_canary_last_observed_timestamp_seconds 0\n") {
 			return "not yet"
 		}
 		return ""

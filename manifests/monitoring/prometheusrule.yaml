@@ -22,7 +22,7 @@ spec:
 
     - alert: SteadwatchWatchesDead
       expr: |
-        time() - steadwatch_canary_seen_timestamp_seconds > 300
+        time() - steadwatch_canary_last_observed_timestamp_seconds > 300
         and on (instance) leader_election_master_status{name="steadwatch"} == 1
       for: 10m
       labels:
@@ -33,7 +33,7 @@ spec:
 
     - alert: SteadwatchInformerFailing
       expr: |
-        steadwatch_informer_failing == 1
+        steadwatch_informer_stale == 1
         and on (instance) leader_election_master_status{name="steadwatch"} == 1
       for: 10m
       labels:

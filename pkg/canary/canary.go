@@ -1,15 +1,16 @@
-// Package canary notices when this process no longer hears of changes, and has the kubelet restart it:
+// Package canary detects that watches no longer deliver events to this process, and fails its liveness probe.
 //
-//	watches := &canary.Canary{Client: kube, Namespace: "default", Name: "canary",
-//		Interval: time.Minute, FailAfter: 5 * time.Minute}
-//	http.Handle("/healthz", canary.Healthz(canary.Check{Name: "watches", Check: watches.Check}))
-//	watches.Run(ctx) // in the leader
+// Once a minute the leader writes a Lease, and an informer's watch has to deliver that write. A probe that always
+// returns "ok" proves that the process runs. This one proves that changes still reach it.
 //
-// Once a minute the leader writes a Lease, and a watch has to bring that write back. A probe that always answers "ok"
-// proves that the process runs. This one proves that changes still reach it.
+// # Limits
+//
+// The canary tests the path that all watches share, not each watch. It needs get, list, watch, create and update on
+// its Lease.
 package canary
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -18,125 +19,140 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
-	"k8s.io/client-go/kubernetes"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/apimachinery/pkg/watch"
+	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 )
 
-// Canary writes a Lease and watches it.
+// Canary writes a Lease and watches it. Set the fields before use. The methods are safe for concurrent use.
 type Canary struct {
-	Client          kubernetes.Interface
-	Namespace, Name string        // of the Lease
-	Interval        time.Duration // between writes
-	FailAfter       time.Duration // how long writes may be missing before Check fails
-	// Late is called when a write has not come back within an Interval. Other watches may be dead too then.
-	Late func()
+	// Leases is the client for the namespace of the Lease, and Name its name. Both are required.
+	Leases coordinationclient.LeaseInterface
+	Name   string
+	// Interval is the time between writes. The default is 1 minute.
+	Interval time.Duration
+	// UnhealthyAfter is how long writes may go unobserved before Check fails. The default is 5 minutes.
+	UnhealthyAfter time.Duration
+	// OnMissed, if set, is called whenever a write was not observed within Interval. Other watches may be dead too.
+	OnMissed func()
 
-	mu      sync.Mutex
-	written time.Time // renewTime of the last write that has succeeded
-	seen    time.Time // renewTime of the last write that has come back, zero if none has since the process started
-	missing time.Time // since when a write has been missing, zero if none is
+	mu           sync.Mutex
+	written      time.Time // renewTime of the latest successful write
+	observed     time.Time // renewTime of the latest write that the watch has delivered
+	missingSince time.Time // zero unless a write is unobserved
 }
 
-// Run writes until ctx ends. Only the leader may call it.
+// Run writes and watches the Lease until ctx is canceled. Only one process at a time, the leader, may run it.
 func (c *Canary) Run(ctx context.Context) {
-	lease := cache.NewListWatchFromClient(c.Client.CoordinationV1().RESTClient(), "leases", c.Namespace,
-		fields.OneTermEqualSelector("metadata.name", c.Name))
-	reflector := cache.NewReflectorWithOptions(lease, &coordinationv1.Lease{}, leaseStore{c},
-		cache.ReflectorOptions{Name: "canary"})
-	go reflector.RunWithContext(ctx)
-	for {
-		at, err := c.write(ctx)
-		if err == nil {
-			c.wrote(at)
-		} else if ctx.Err() == nil {
-			klog.FromContext(ctx).Error(err, "Cannot write the canary's Lease, so it is unknown whether watches work",
-				"lease", klog.KRef(c.Namespace, c.Name))
+	informer := c.newInformer()
+	var running wait.Group
+	running.StartWithContext(ctx, informer.RunWithContext)
+	cache.WaitFor(ctx, "", informer.HasSyncedChecker()) // or the list might swallow the first write
+
+	interval := cmp.Or(c.Interval, time.Minute)
+	wait.UntilWithContext(ctx, func(ctx context.Context) {
+		if c.missingFor() > 0 && c.OnMissed != nil {
+			c.OnMissed()
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(c.Interval):
+		if err := c.write(ctx, interval/2); err != nil && ctx.Err() == nil {
+			klog.FromContext(ctx).Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
 		}
-		if c.missingFor() >= c.Interval && c.Late != nil {
-			c.Late()
-		}
-	}
+	}, interval)
+	running.Wait()
 }
 
-// write updates the Lease and returns its new renewTime. It does not rely on the watch, which may be dead.
-func (c *Canary) write(ctx context.Context) (time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Interval/2)
+// newInformer returns an informer whose handler sees only what a watch delivers.
+func (c *Canary) newInformer() cache.SharedIndexInformer {
+	selector := "metadata.name=" + c.Name
+	source := listThenWatch{&cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
+			list, err := c.Leases.List(ctx, metav1.ListOptions{FieldSelector: selector})
+			if err == nil {
+				list.Items = nil // a relist proves nothing about watches
+			}
+			return list, err
+		},
+		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+			o.FieldSelector = selector
+			return c.Leases.Watch(ctx, o)
+		},
+	}}
+	informer := cache.NewSharedIndexInformer(source, &coordinationv1.Lease{}, 0, nil)
+	_, _ = informer.AddEventHandler(cache.ResourceEventHandlerFuncs{ // fails only on a stopped informer
+		AddFunc:    c.observe,
+		UpdateFunc: func(_, lease any) { c.observe(lease) },
+	})
+	return informer
+}
+
+// listThenWatch turns off WatchList, whose initial events are a list in disguise.
+type listThenWatch struct{ *cache.ListWatch }
+
+func (listThenWatch) IsWatchListSemanticsUnSupported() bool { return true }
+
+// write sets the Lease's renewTime. It does not read from the informer, whose watch may be dead.
+func (c *Canary) write(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	leases, now := c.Client.CoordinationV1().Leases(c.Namespace), metav1.NowMicro()
-	lease, err := leases.Get(ctx, c.Name, metav1.GetOptions{})
+	lease, err := c.Leases.Get(ctx, c.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		lease = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: c.Name}}
-		lease, err = leases.Create(ctx, lease, metav1.CreateOptions{})
+		lease, err = c.Leases.Create(ctx, lease, metav1.CreateOptions{})
 	}
 	if err != nil {
-		return time.Time{}, err
+		return err
 	}
-	lease.Spec.RenewTime = &now
-	_, err = leases.Update(ctx, lease, metav1.UpdateOptions{})
-	return now.Truncate(time.Microsecond), err
-}
+	lease.Spec.RenewTime = new(metav1.NowMicro())
+	if lease, err = c.Leases.Update(ctx, lease, metav1.UpdateOptions{}); err != nil {
+		return err
+	}
 
-func (c *Canary) wrote(at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.written = at
-	if c.missing.IsZero() && c.seen.Before(at) {
-		c.missing = time.Now()
+	c.written = lease.Spec.RenewTime.Time
+	if c.missingSince.IsZero() && c.observed.Before(c.written) { // the watch may be faster than the response
+		c.missingSince = time.Now()
+	}
+	return nil
+}
+
+func (c *Canary) observe(lease any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if renewTime := lease.(*coordinationv1.Lease).Spec.RenewTime; renewTime != nil {
+		c.observed = renewTime.Time
+	}
+	if !c.observed.Before(c.written) {
+		c.missingSince = time.Time{}
 	}
 }
 
-func (c *Canary) saw(at time.Time) {
+// LastObserved returns the time of the latest write that the watch has delivered, or the zero time.
+func (c *Canary) LastObserved() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.seen = at; !at.Before(c.written) {
-		c.missing = time.Time{}
-	}
-}
-
-// Seen returns the time of the latest write that has come back, or the zero time.
-func (c *Canary) Seen() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.seen
+	return c.observed
 }
 
 func (c *Canary) missingFor() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.missing.IsZero() {
+	if c.missingSince.IsZero() {
 		return 0
 	}
-	return time.Since(c.missing)
+	return time.Since(c.missingSince)
 }
 
-// Check is for the liveness probe. It fails when writes no longer come back, but only if one has since the process
-// started. If none ever has, because a permission is missing or no watch in the cluster works, restarts do not help. Make
-// an alert from Seen for that.
+// Check is for the liveness probe. It fails when writes have gone unobserved for UnhealthyAfter, but only if this
+// process has observed one before. If it never has, a permission is missing or no watch in the cluster works, and a
+// restart would not help. Alert on LastObserved for that.
 func (c *Canary) Check() error {
 	missing := c.missingFor()
-	if c.Seen().IsZero() || missing < c.FailAfter {
+	if c.LastObserved().IsZero() || missing < cmp.Or(c.UnhealthyAfter, 5*time.Minute) {
 		return nil
 	}
-	return fmt.Errorf("no watch has reported a write made %s ago", missing.Round(time.Second))
-}
-
-// leaseStore is what the Reflector writes to. It takes only what a watch brings.
-type leaseStore struct{ *Canary }
-
-func (s leaseStore) Add(o any) error             { return s.Update(o) }
-func (s leaseStore) Delete(any) error            { return nil }
-func (s leaseStore) Replace([]any, string) error { return nil } // comes from a list
-func (s leaseStore) Resync() error               { return nil }
-func (s leaseStore) Update(o any) error {
-	if t := o.(*coordinationv1.Lease).Spec.RenewTime; t != nil {
-		s.saw(t.Time)
-	}
-	return nil
+	return fmt.Errorf("no watch has delivered a write made %s ago", missing.Round(time.Second))
 }

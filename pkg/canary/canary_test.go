@@ -1,57 +1,77 @@
 package canary
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 )
 
-// A restart may help whoever has heard of writes before. Whoever never has would be restarted for ever.
+// A restart may help a process whose watches once worked. Any other would be restarted forever.
 func TestCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Canary{Interval: time.Minute, FailAfter: 5 * time.Minute}
-		write := func() time.Time {
-			at := time.Now()
-			c.wrote(at)
-			time.Sleep(time.Minute)
-			return at
-		}
-		for range 10 {
-			write()
-		}
-		if err := c.Check(); err != nil {
-			t.Errorf("no write has ever come back: %v", err)
-		}
-		c.saw(write())
-		for range 4 {
-			write()
-		}
-		if err := c.Check(); err != nil {
-			t.Errorf("writes are missing for 4 minutes: %v", err)
-		}
-		late := write()
-		if err := c.Check(); err == nil || err.Error() != "no watch has reported a write made 5m0s ago" {
-			t.Errorf("writes are missing for 5 minutes: %v", err)
-		}
-		c.saw(late)
-		if err := c.Check(); err != nil {
-			t.Errorf("the last write has come back: %v", err)
+		kube := fake.NewSimpleClientset()
+		var delivering atomic.Bool
+		kube.PrependWatchReactor("leases", func(a clienttesting.Action) (bool, watch.Interface, error) {
+			w, err := kube.Tracker().Watch(a.GetResource(), a.GetNamespace())
+			return true, watch.Filter(w, func(e watch.Event) (watch.Event, bool) {
+				if !delivering.Load() { // the informer relists, which must not count
+					e = watch.Event{Type: watch.Error, Object: &apierrors.NewResourceExpired("").ErrStatus}
+				}
+				return e, e.Type != watch.Added
+			}), err
+		})
+		_ = kube.Tracker().Add(&coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "canary"}})
+		var missed atomic.Int32
+		c := &Canary{Leases: kube.CoordinationV1().Leases("n"), Name: "canary", OnMissed: func() { missed.Add(1) }}
+		go c.Run(t.Context())
+		time.Sleep(30 * time.Second) // look between writes
+
+		for _, step := range []struct {
+			reason              string
+			delivering, healthy bool
+			minutes, missed     int32
+		}{
+			{"no write was ever observed", false, true, 10, 10},
+			{"the watch starts to work", true, true, 10, 1},
+			{"the first missing write is 4.5 minutes old", false, true, 5, 4},
+			{"it is 5.5 minutes old", false, false, 1, 1},
+			{"the watch works again", true, true, 1, 1},
+		} {
+			delivering.Store(step.delivering)
+			time.Sleep(time.Duration(step.minutes) * time.Minute)
+			if err, n := c.Check(), missed.Swap(0); (err == nil) != step.healthy || n != step.missed {
+				t.Errorf("%s: Check returns %v, %d missed", step.reason, err, n)
+			}
 		}
 	})
 }
 
-// The watch may be faster than the answer to the write.
-func TestSeenBeforeAcknowledged(t *testing.T) {
-	c := &Canary{}
-	at := time.Now()
-	c.saw(at)
-	c.wrote(at)
-	if missing := c.missingFor(); missing != 0 {
-		t.Errorf("missing for %s", missing)
-	}
+func ExampleHealthz() {
+	watches := &Canary{Leases: fake.NewClientset().CoordinationV1().Leases("default"), Name: "canary"}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go watches.Run(ctx) // in the leader
+
+	healthz := Healthz(Check{Name: "watches", Check: watches.Check})
+	response := httptest.NewRecorder()
+	healthz.ServeHTTP(response, httptest.NewRequest("GET", "/healthz?verbose", nil))
+	fmt.Print(response.Body)
+	// Output:
+	// [+]watches ok
+	// healthz check passed
 }
 
 func TestHealthz(t *testing.T) {

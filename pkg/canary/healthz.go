@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// Check is one thing that Healthz checks.
+// Check is a named health check. Its function returns nil if healthy, and must be safe for concurrent use.
 type Check struct {
 	Name  string
 	Check func() error
 }
 
-// Healthz answers as the health endpoints of Kubernetes do: "ok" or a 503. With ?verbose, or if a check fails, there is
-// a line for each check.
+// Healthz returns a handler in the format of the health endpoints of Kubernetes: "ok", or status 503 if a check fails.
+// With ?verbose, or after a failure, the response has a line for each check.
 func Healthz(checks ...Check) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var lines strings.Builder

@@ -18,35 +18,35 @@ import (
 func key(ns, name string) cache.ObjectName { return cache.NewObjectName(ns, name) }
 
 func TestOrder(t *testing.T) {
-	q := NewQueue("x", Options{})
+	q := NewQueue("x", Options{Shares: map[Priority]int{High: 4}})
 	defer q.ShutDown()
 	for i := range 6 {
-		q.AddIn(Background, key("big", fmt.Sprint("b", i)))
-		q.AddIn(Urgent, key("big", fmt.Sprint("u", i)))
+		q.AddWithPriority(key("big", fmt.Sprint("b", i)), Low)
+		q.AddWithPriority(key("big", fmt.Sprint("u", i)), High)
 	}
-	q.AddIn(Urgent, key("small", "only"))
-	q.AddIn(Urgent, key("big", "b5"))
+	q.AddWithPriority(key("small", "only"), High)
+	q.AddWithPriority(key("big", "b5"), High)
 	var got []string
 	for q.Len() > 0 {
 		k, _ := q.Get()
 		got = append(got, k.Name)
 		q.Done(k)
 	}
-	want := "[u0 only u1 u2 b0 u3 u4 u5 b5 b1 b2 b3 b4]"
+	want := "[u0 only b0 u1 u2 u3 u4 b1 u5 b5 b2 b3 b4]"
 	if fmt.Sprint(got) != want {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}
 }
 
-// Keys that have moved to a higher lane leave empty places behind, which must not use up the turns of the lower one.
+// Keys that have moved to a higher priority leave empty places behind, which must not use up the turns of the lower one.
 func TestEmptyPlaces(t *testing.T) {
 	q := NewQueue("x", Options{})
 	defer q.ShutDown()
 	for _, name := range []string{"0", "1", "2", "3", "waits"} {
-		q.AddIn(Background, key("a", name))
+		q.AddWithPriority(key("a", name), Low)
 	}
 	for i := range 8 {
-		q.AddIn(Normal, key("a", fmt.Sprint(i)))
+		q.AddWithPriority(key("a", fmt.Sprint(i)), Normal)
 	}
 	var got []string
 	for q.Len() > 0 {
@@ -54,7 +54,7 @@ func TestEmptyPlaces(t *testing.T) {
 		got = append(got, k.Name)
 		q.Done(k)
 	}
-	if want := "[0 1 2 3 waits 4 5 6 7]"; fmt.Sprint(got) != want {
+	if want := "[0 1 waits 2 3 4 5 6 7]"; fmt.Sprint(got) != want {
 		t.Errorf("got  %v\nwant %v", got, want)
 	}
 }
@@ -74,11 +74,11 @@ func TestRetryIsCapped(t *testing.T) {
 				}
 				return Result{}, err
 			})
-			q.AddIn(Urgent, key("a", "a"))
+			q.AddWithPriority(key("a", "a"), High)
 			time.Sleep(10 * time.Minute)
 			cancel()
 			synctest.Wait()
-			if len(at) != 14 || at[13]-at[12] != 30*time.Second {
+			if len(at) != 14 || at[13]-at[12] > 30*time.Second || at[13]-at[12] < 15*time.Second {
 				t.Error(err, at)
 			}
 		})
@@ -88,8 +88,8 @@ func TestRetryIsCapped(t *testing.T) {
 func TestPanicAndTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		classes := map[Class]int{}
-		q := NewQueue("x", Options{Workers: 1, Timeout: time.Second, Observe: func(p Outcome) { classes[p.Class]++ }})
+		results := map[ResultType]int{}
+		q := NewQueue("x", Options{Workers: 1, ReconcileTimeout: time.Second, OnReconcile: func(p Outcome) { results[p.Result]++ }})
 		hang := make(chan struct{})
 		go q.Run(ctx, func(ctx context.Context, k cache.ObjectName) (Result, error) {
 			switch k.Name {
@@ -108,10 +108,10 @@ func TestPanicAndTimeout(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for _, e := range q.Entries() {
-			t.Log(e.Key, e.State, e.Last.Class, e.Last.Failing)
+			t.Log(e.Key, e.State, e.Last.Result, e.Last.ConsecutiveFailures)
 		}
-		if classes[Done] != 1 || classes[Panicked] < 2 || classes[TimedOut] < 2 {
-			t.Error(classes)
+		if results[ResultSuccess] != 1 || results[ResultPanic] < 2 || results[ResultTimeout] < 2 {
+			t.Error(results)
 		}
 		close(hang)
 		cancel()
@@ -161,20 +161,20 @@ func TestRunEndsWithRunningCalls(t *testing.T) {
 	})
 }
 
-// Lanes are the same the second time, and what is done takes no memory.
-func TestLanesOfKnownKeys(t *testing.T) {
+// Priorities are the same the second time, and what is done takes no memory.
+func TestPrioritiesOfKnownKeys(t *testing.T) {
 	q := NewQueue("x", Options{Workers: 1})
 	defer q.ShutDown()
 	for range 2 {
-		q.AddIn(Background, key("a", "edited")) // its place there is left behind
-		q.AddIn(Background, key("a", "listed"))
+		q.AddWithPriority(key("a", "edited"), Low) // its place there is left behind
+		q.AddWithPriority(key("a", "listed"), Low)
 		q.Add(key("a", "child changed"))
 		q.Add(key("a", "child changed"))
-		q.AddIn(Urgent, key("a", "edited"))
-		for _, want := range []Lane{Urgent, Normal, Background} {
+		q.AddWithPriority(key("a", "edited"), High)
+		for _, want := range []Priority{High, Normal, Low} {
 			k, _ := q.Get()
-			if lane := q.order.entries[k].Lane; lane != want {
-				t.Errorf("%s ran in lane %d, want %d", k, lane, want)
+			if priority := q.priorities.entries[k].Priority; priority != want {
+				t.Errorf("%s ran in priority %d, want %d", k, priority, want)
 			}
 			q.process(t.Context(), k, func(context.Context, cache.ObjectName) (Result, error) { return Result{}, nil })
 			q.Done(k)
@@ -188,7 +188,7 @@ func TestLanesOfKnownKeys(t *testing.T) {
 // After an outage, client-go takes an object that was deleted and created again for a changed one.
 func TestRecreatedObject(t *testing.T) {
 	before, after := &metav1.ObjectMeta{UID: "a", Generation: 1}, &metav1.ObjectMeta{UID: "b", Generation: 1}
-	if !moreThanStatus(before, after) {
+	if isStatusUpdate(before, after) {
 		t.Error("taken for a change of the status")
 	}
 }
@@ -196,8 +196,8 @@ func TestRecreatedObject(t *testing.T) {
 // A key that has failed is never missing from the queue.
 func TestFailedKeyStays(t *testing.T) {
 	var q *Queue
-	q = NewQueue("x", Options{Observe: func(Outcome) {
-		if state := q.Entries()[0].State; state != Running {
+	q = NewQueue("x", Options{OnReconcile: func(Outcome) {
+		if state := q.Entries()[0].State; state != Processing {
 			t.Errorf("%s until it waits for its retry", state)
 		}
 	}})
@@ -205,7 +205,8 @@ func TestFailedKeyStays(t *testing.T) {
 	q.Add(key("a", "b"))
 	k, _ := q.Get()
 	q.process(t.Context(), k, func(context.Context, cache.ObjectName) (Result, error) { return Result{}, errors.New("x") })
-	if state := q.Entries()[0].State; state != Waiting {
+	q.Done(k)
+	if state := q.Entries()[0].State; state != Delayed {
 		t.Error(state)
 	}
 }

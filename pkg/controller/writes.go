@@ -2,7 +2,6 @@ package controller
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -10,46 +9,45 @@ import (
 	"sync"
 )
 
-// writes is what a reconcile has written. Its context brings it to the requests.
-type writes struct {
-	mu  sync.Mutex
-	all []string
+const maxRecordedWrites = 20
+
+// writeLog collects the writes of one reconcile. The reconcile's context carries it to each request.
+type writeLog struct {
+	mu     sync.Mutex
+	writes []string
 }
 
-type writesKey struct{}
+type writeLogKey struct{}
 
-func noteWrites(ctx context.Context) (context.Context, *writes) {
-	w := &writes{}
-	return context.WithValue(ctx, writesKey{}, w), w
+func (l *writeLog) add(write string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.writes) < maxRecordedWrites {
+		l.writes = append(l.writes, write)
+	}
 }
 
-func (w *writes) get() []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.all)
+func (l *writeLog) list() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.writes)
 }
 
-// NoteWrites is for rest.Config.Wrap: the Outcome of a reconcile then says what it has written.
-func NoteWrites(next http.RoundTripper) http.RoundTripper {
-	return roundTripper(func(r *http.Request) (*http.Response, error) {
-		response, err := next.RoundTrip(r)
-		if w, ok := r.Context().Value(writesKey{}).(*writes); ok && r.Method != http.MethodGet {
-			_, object, _ := strings.Cut(r.URL.Path, "/namespaces/")
-			_, object, _ = strings.Cut(object, "/")
-			result := "unanswered"
-			if err == nil {
-				result = fmt.Sprint(response.StatusCode)
-			}
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			if len(w.all) < 20 {
-				w.all = append(w.all, fmt.Sprint(r.Method, " ", cmp.Or(object, r.URL.Path), " ", result))
-			}
+// RecordWrites is for rest.Config.Wrap. It fills in Outcome.Writes from the requests that use a reconcile's context.
+func RecordWrites(next http.RoundTripper) http.RoundTripper { return recordingTransport{next} }
+
+type recordingTransport struct{ next http.RoundTripper }
+
+func (t recordingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(r)
+	if log, ok := r.Context().Value(writeLogKey{}).(*writeLog); ok && r.Method != http.MethodGet {
+		_, object, _ := strings.Cut(r.URL.Path, "/namespaces/")
+		_, object, _ = strings.Cut(object, "/")
+		result := "unanswered"
+		if err == nil {
+			result = fmt.Sprint(response.StatusCode)
 		}
-		return response, err
-	})
+		log.add(r.Method + " " + cmp.Or(object, r.URL.Path) + " " + result)
+	}
+	return response, err
 }
-
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

@@ -34,9 +34,9 @@ func (c *cluster) change(name string, fit, remove bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	version := len(c.history) + 1
-	spec := misfits
+	spec := invalidSpec
 	if fit {
-		spec = fits
+		spec = validSpec
 	}
 	kind := "MODIFIED"
 	if c.objects[name] == "" {
@@ -117,7 +117,7 @@ func TestChaos(t *testing.T) {
 	eventually(t, "sync", i.HasSynced)
 	version := func(name string) (n int) {
 		o, err := i.Get(key(name))
-		var bad *Undecodable
+		var bad *UndecodableError
 		switch {
 		case errors.As(err, &bad):
 			n, _ = strconv.Atoi(bad.ResourceVersion)

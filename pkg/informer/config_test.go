@@ -16,10 +16,6 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 )
 
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
 // A timeout for calls is none for watches.
 func TestConfigTimeout(t *testing.T) {
 	a := newAPI(t, func(int) string { return widgetList(10) })
@@ -78,7 +74,7 @@ echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","s
 		},
 		"wrap": func(c *rest.Config) {
 			c.Wrap(func(next http.RoundTripper) http.RoundTripper {
-				return roundTripper(func(r *http.Request) (*http.Response, error) {
+				return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
 					r = r.Clone(r.Context())
 					r.Header.Set("Authorization", "Bearer secret")
 					return next.RoundTrip(r)
@@ -98,7 +94,7 @@ echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","s
 			set(c)
 			i := start[*Widget](t, c, widgets, Options{})
 			eventually(t, "sync", i.HasSynced)
-			a.frames <- event("ADDED", widget("a", "u", 11, fits))
+			a.frames <- event("ADDED", widget("a", "u", 11, validSpec))
 			eventually(t, "event", func() bool { _, err := i.Get(key("a")); return err == nil })
 		})
 	}
@@ -110,7 +106,7 @@ func TestConfigHTTP1(t *testing.T) {
 	c.NextProtos = []string{"http/1.1"}
 	i := start[*Widget](t, c, widgets, Options{})
 	eventually(t, "sync", i.HasSynced)
-	a.frames <- event("ADDED", widget("a", "u", 11, fits))
+	a.frames <- event("ADDED", widget("a", "u", 11, validSpec))
 	eventually(t, "event", func() bool { _, err := i.Get(key("a")); return err == nil })
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -124,6 +120,6 @@ func TestConfigTransport(t *testing.T) {
 	c := &rest.Config{Host: a.URL, Transport: a.Client().Transport}
 	i := start[*Widget](t, c, widgets, Options{})
 	eventually(t, "sync", i.HasSynced)
-	a.frames <- event("ADDED", widget("a", "u", 11, fits))
+	a.frames <- event("ADDED", widget("a", "u", 11, validSpec))
 	eventually(t, "event", func() bool { _, err := i.Get(key("a")); return err == nil })
 }

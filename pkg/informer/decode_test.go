@@ -91,14 +91,14 @@ func TestDecodeAsClientGo(t *testing.T) {
 		raw := `{"apiVersion":"v1","kind":"Widget","metadata":{"name":"w","namespace":"n","uid":"u","resourceVersion":"7"},"spec":` + spec + `}`
 		want, got := &Widget{}, &Widget{}
 		wantErr := kjson.UnmarshalCaseSensitivePreserveInts([]byte(raw), want)
-		misfit := decode(jsontext.Value(raw), got)
+		undecodable := decode(jsontext.Value(raw), got)
 		switch {
-		case (wantErr == nil) != (misfit == nil):
-			t.Errorf("%s\n\tclient-go: %v\n\tours: %v", spec, wantErr, misfit)
+		case (wantErr == nil) != (undecodable == nil):
+			t.Errorf("%s\n\tclient-go: %v\n\tours: %v", spec, wantErr, undecodable)
 		case wantErr == nil && !reflect.DeepEqual(want, got):
 			t.Errorf("%s\n\tclient-go: %#v\n\tours:      %#v", spec, want.Spec, got.Spec)
-		case misfit != nil && (misfit.Name != "w" || misfit.UID != "u" || misfit.ResourceVersion != "7" || misfit.Field == "" || !strings.Contains(spec, misfit.Value) || misfit.Value == "" || misfit.Reason == ""):
-			t.Errorf("%s\n\t%#v", spec, misfit)
+		case undecodable != nil && (undecodable.Name != "w" || undecodable.UID != "u" || undecodable.ResourceVersion != "7" || undecodable.Field == "" || !strings.Contains(spec, undecodable.Value) || undecodable.Value == "" || undecodable.Reason == ""):
+			t.Errorf("%s\n\t%#v", spec, undecodable)
 		}
 	}
 }
@@ -109,7 +109,7 @@ type Hasty struct{ Widget }
 func (h *Hasty) UnmarshalJSON(raw []byte) error { panic("index out of range") }
 
 func TestDecodePanic(t *testing.T) {
-	bad := decode(jsontext.Value(widget("a", "u", 9, fits)), &Hasty{})
+	bad := decode(jsontext.Value(widget("a", "u", 9, validSpec)), &Hasty{})
 	if bad == nil || bad.Name != "a" || bad.ResourceVersion != "9" || bad.Error() != "the object is undecodable: panic: index out of range" || bad.String() != bad.Error() {
 		t.Errorf("%#v", bad)
 	}
@@ -137,19 +137,19 @@ func TestDecodeList(t *testing.T) {
 		items int
 		fails bool
 	}{
-		{`{"kind":"L","items":[{"a":1},{"a":2}],"metadata":{"resourceVersion":"5"}}`, 2, false},
+		{`{"kind":"L","items":[{"metadata":{"name":"a"}}, {"metadata":{"name":"b"}} ],"metadata":{"resourceVersion":"5"}}`, 2, false},
 		{`{"kind":"L","metadata":{"resourceVersion":"5"},"items":[]}`, 0, false},
 		{`{"kind":"L","metadata":{"resourceVersion":"5"},"items":null}`, 0, false},
 		{`{"kind":"L","items":null,"metadata":{"resourceVersion":"5"}}`, 0, false},
 		{`{"kind":"L","metadata":{"resourceVersion":"5"}}`, 0, false},
-		{`{"kind":"L","metadata":{"resourceVersion":"5"},"items":[{"a":1},{"a"`, 1, true},
-		{`{"kind":"L","metadata":{"resourceVersion":"5"},"items":[{"a":1}`, 1, true},
-		{`{"kind":"L","metadata":{"resourceVersion":"5"},"items":[{"a":1}]`, 1, true},
+		{`{"kind":"L","metadata":{"resourceVersion":"5"},"items":[{"metadata":{"name":"a"}},{"a"`, 1, true},
+		{`{"kind":"L","metadata":{"resourceVersion":"5"},"items":[{"metadata":{"name":"a"}}`, 0, true},
+		{`{"kind":"L","metadata":{"resourceVersion":"5"},"items":[{"metadata":{"name":"a"}}]`, 1, true},
 		{`{}`, 0, true}, {``, 0, true}, {`[]`, 0, true}, {`<html>`, 0, true},
 		{`{"kind":"Status","metadata":{},"status":"Failure"}`, 0, true},
 	} {
-		n := 0
-		m, err := decodeList(strings.NewReader(c.body), func(jsontext.Value) { n++ })
+		page, err := clientOf[*Widget](t, []byte(c.body)).listPage(t.Context(), metav1.ListOptions{}, unchanged)
+		n, m := len(page.Items), page.ListMeta
 		if n != c.items || (err != nil) != c.fails || err == nil && m.ResourceVersion != "5" {
 			t.Errorf("%s: %d items, %v, %v", c.body, n, m, err)
 		}

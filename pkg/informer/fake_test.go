@@ -1,9 +1,11 @@
 package informer
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -119,7 +121,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-func start[T Type](t *testing.T, config *rest.Config, resource schema.GroupVersionResource, o Options) *Informer[T] {
+func start[T Type](t *testing.T, config *rest.Config, resource schema.GroupVersionResource, o Options) typed[T] {
 	t.Helper()
 	i, err := New[T](config, resource, o)
 	if err != nil {
@@ -128,7 +130,51 @@ func start[T Type](t *testing.T, config *rest.Config, resource schema.GroupVersi
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
 	go i.Run(ctx.Done())
-	return i
+	return typed[T]{i}
 }
 
 func key(name string) cache.ObjectName { return cache.NewObjectName("n", name) }
+
+// typed reads an Informer as generated code does.
+type typed[T Type] struct{ *Informer }
+
+func (i typed[T]) Get(key cache.ObjectName) (T, error) {
+	return (&Shared[T]{indexer: indexer{i.Informer}}).Get(key)
+}
+
+func (i typed[T]) AddTypedEventHandler(h cache.TypedResourceEventHandler[T]) (cache.ResourceEventHandlerRegistration, error) {
+	return cache.NewTypedSharedIndexInformer[T](i).AddTypedEventHandler(h)
+}
+
+// onChange calls f for every notification.
+func (i typed[T]) onChange(f func(cache.ObjectName)) {
+	_, _ = i.AddTypedEventHandler(cache.TypedResourceEventHandlerFuncs[T]{
+		AddFunc:    func(o T) { f(cache.MetaObjectToName(o)) },
+		UpdateFunc: func(_, o T) { f(cache.MetaObjectToName(o)) },
+		DeleteFunc: func(o cache.DeletedObject[T]) { f(o.GetObjectName()) },
+	})
+}
+
+// decode decodes JSON into o as an informer does, except that it keeps the TypeMeta.
+func decode(raw []byte, o Object) *UndecodableError {
+	if err := recoverPanic(func() error { return jsonEncoding{}.unmarshal(raw, o) }); err != nil {
+		return jsonEncoding{}.describe(raw, err)
+	}
+	return nil
+}
+
+// clientOf returns a client to which the server always responds with body.
+func clientOf[T Type](t testing.TB, body []byte) client {
+	respond := roundTripperFunc(func(*http.Request) (*http.Response, error) {
+		return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, nil
+	})
+	c, err := newClient(&rest.Config{Transport: respond}, widgets, *new(T), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func unchanged(o Object) Object { return o }
+
+var expired = event("ERROR", `{"kind":"Status","status":"Failure","reason":"Expired","code":410}`)

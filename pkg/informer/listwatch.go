@@ -1,12 +1,17 @@
 package informer
 
 import (
+	"bufio"
 	"context"
+	"errors"
+	"io"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -15,95 +20,216 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// maxDelay is how long to wait before asking again, up to doubled by jitter.
-const maxDelay = 15 * time.Second
+// The backoff of failed requests. Jitter can double a delay, to 30 seconds. The Reflector's own reaches a minute.
+const (
+	baseRetryDelay = time.Second
+	maxRetryDelay  = 15 * time.Second
+)
 
-// listWatch is what the Reflector lists and watches with. When a watch ends, the Reflector opens the next one where the
-// last one stopped. When a watch is answered with 410, it lists everything again.
+// listWatch is the Reflector's ListerWatcher. It yields transformed objects and UndecodableErrors.
+//
+// When a watch ends, the Reflector opens the next one at the last resourceVersion. When one fails, it relists.
 type listWatch struct {
-	cache.ListWatch // sends one request
-	options         Options
+	cache.ListWatch
+	client
+	extraTransform cache.TransformFunc // from SetTransform
+	assumed        assumeCache
+	checkRequests  chan struct{} // for a consistency check
 
-	err      atomic.Pointer[error] // of the latest request, nil if it succeeded
-	heard    atomic.Int64          // Status.Heard, in Unix nanoseconds
-	mustList atomic.Bool           // the cache lacks something that no watch has brought
-	compare  chan struct{}         // asks for a comparison at once
+	requestErr        atomic.Pointer[error] // of the latest request
+	needsRelist       atomic.Bool           // a consistency check has failed since the last list
+	lastWatchActivity timestamp             // the latest event or bookmark
+	lastConfirmed     timestamp             // that, or the latest list or successful consistency check
+	lastMiss          timestamp             // the latest failed consistency check
 
-	mu       sync.Mutex
-	endWatch context.CancelFunc // ends the latest watch
+	mu sync.Mutex
+	// delivered has the latest item for each key. It is the source of last good versions, because the store lags behind.
+	delivered map[cache.ObjectName]Object
+	stopWatch context.CancelFunc
 }
 
-// IsWatchListSemanticsUnSupported makes the Reflector list. Otherwise it would ask for a watch with initial events, and
-// wait for ever if the bookmark at their end got lost (kubernetes/kubernetes#140890).
+func newListWatch(c client) *listWatch {
+	l := &listWatch{
+		client:        c,
+		assumed:       assumeCache{objects: cache.NewIndexer(cache.MetaNamespaceKeyFunc, defaultIndexers())},
+		checkRequests: make(chan struct{}, 1),
+		delivered:     map[cache.ObjectName]Object{},
+		stopWatch:     func() {},
+	}
+	l.requestErr.Store(new(error))
+	l.lastWatchActivity.touch()
+	l.ListWatch = cache.ListWatch{ListWithContextFunc: l.relist, WatchFuncWithContext: l.watch}
+	return l
+}
+
+// IsWatchListSemanticsUnSupported makes the Reflector list. Otherwise it would request a watch with initial events,
+// and wait forever if the bookmark at their end got lost (kubernetes/kubernetes#140890).
 func (l *listWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
-// ListWithContext asks until it gets a list, at least twice a minute. The Reflector would wait for up to a minute.
-func (l *listWatch) ListWithContext(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-	// Ask for the newest state. The revision that the Reflector knows may be from before etcd was restored.
-	o.ResourceVersion, o.ResourceVersionMatch, o.Limit = "", "", 0
-	l.options.narrow(&o)
-	for delay := time.Second; ; delay = min(2*delay, maxDelay) {
-		list, err := l.ListWatch.ListWithContext(ctx, o)
-		l.note(ctx, err)
-		if err == nil {
-			l.mustList.Store(false)
-			return list, nil
+func (l *listWatch) relist(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
+	earlierWrites := l.assumed.objects.List()
+	list, err := l.list(ctx, l.transform, func(err error) { l.recordRequest(ctx, err) })
+	if err != nil {
+		return nil, err
+	}
+	l.assumed.forgetLost(earlierWrites, list.ResourceVersion)
+	l.recordRequest(ctx, nil)
+	l.needsRelist.Store(false)
+	l.lastConfirmed.touch()
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	previous := l.delivered
+	l.delivered = make(map[cache.ObjectName]Object, len(list.Items))
+	for _, item := range list.Items {
+		l.remember(ctx, item.(Object), previous)
+	}
+	return list, nil
+}
+
+// remember records an object that is about to be delivered. The caller holds mu.
+func (l *listWatch) remember(ctx context.Context, o Object, previous map[cache.ObjectName]Object) {
+	key := cache.MetaObjectToName(o)
+	if u, ok := o.(*UndecodableError); ok {
+		if logged, ok := previous[key].(*UndecodableError); !ok || logged.Error() != u.Error() {
+			klog.FromContext(ctx).Error(u, "Object is undecodable", "object", key, "fix", u.Fix(l.String()))
 		}
-		if !pause(ctx, delay) {
+	}
+	inheritLastGood(o, previous[key])
+	l.delivered[key] = o
+}
+
+// transform returns an object as it is cached, or an *UndecodableError if a transform fails.
+func (l *listWatch) transform(o Object) Object {
+	if _, ok := o.(*UndecodableError); ok || l.options.Transform == nil && l.extraTransform == nil {
+		return o
+	}
+	metadata := meta.AsPartialObjectMetadata(o)
+	err := recoverPanic(func() error {
+		if l.options.Transform != nil {
+			l.options.Transform(o)
+		}
+		if l.extraTransform != nil {
+			transformed, err := l.extraTransform(o)
+			if err != nil {
+				return err
+			}
+			o = transformed.(Object)
+		}
+		o.SetResourceVersion(metadata.ResourceVersion) // the Reflector needs it, even if the transform's author does not
+		return nil
+	})
+	if err != nil {
+		return &UndecodableError{PartialObjectMetadata: *metadata, Reason: truncate("transform: " + err.Error())}
+	}
+	return o
+}
+
+// watch retries connection errors for up to 30 seconds. Then it makes the Reflector relist, because lists may work
+// where watches do not, and because etcd may have been restored during a long outage.
+func (l *listWatch) watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+	l.mu.Lock()
+	l.stopWatch() // releases the context of the previous watch
+	ctx, l.stopWatch = context.WithCancel(ctx)
+	l.mu.Unlock()
+
+	// After two idle timeouts, only a consistency check can tell a dead watch from a quiet resource without bookmarks.
+	if time.Since(l.lastConfirmed.get()) > l.options.IdleTimeout*3/2 {
+		l.requestCheck()
+	}
+	o.Watch = true
+	for delay := baseRetryDelay; delay <= maxRetryDelay && !l.needsRelist.Load(); delay *= 2 {
+		body, err := l.get(ctx, o)
+		if apierrors.IsMethodNotSupported(err) {
+			return nil, err // the resource cannot be watched, so the Reflector polls it
+		}
+		l.recordRequest(ctx, err)
+		if err == nil {
+			decoder := &eventDecoder{ctx: ctx, source: l, body: body, reader: bufio.NewReader(body)}
+			reporter := apierrors.NewClientErrorReporter(http.StatusInternalServerError, http.MethodGet, "ClientWatchDecoding")
+			return watch.NewStreamWatcherWithLogger(klog.FromContext(ctx), decoder, reporter), nil
+		}
+		if isAPIError(err) || !sleepWithJitter(ctx, delay) {
 			return nil, err
 		}
 	}
+	return nil, apierrors.NewResourceExpired("the cache needs a relist")
 }
 
-// WatchWithContext asks until it gets a watch. It gives up if the API server refuses or does not answer for a while,
-// because a list may get past what is wrong.
-func (l *listWatch) WatchWithContext(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-	l.mu.Lock()
-	l.endWatch() // the last one has ended, but its context has not
-	ctx, l.endWatch = context.WithCancel(ctx)
-	l.mu.Unlock()
-	if l.mustList.Load() {
-		return nil, apierrors.NewResourceExpired("the cache lacks something that no watch has brought")
-	}
-	l.options.narrow(&o)
-	o.Watch = true
-	for delay := time.Second; delay <= maxDelay; delay *= 2 {
-		w, err := l.ListWatch.WatchWithContext(ctx, o)
-		l.note(ctx, err)
-		if err == nil || apierrors.ReasonForError(err) != metav1.StatusReasonUnknown || !pause(ctx, delay) {
-			return w, err
-		}
-	}
-	return nil, apierrors.NewResourceExpired("no watch could be opened for a while") // so that the Reflector lists
-}
-
-// listAgain ends the watch and refuses the next one, so that the Reflector lists.
-func (l *listWatch) listAgain() {
-	l.mustList.Store(true)
+// forceRelist ends the watch and fails the next one, so that the Reflector relists.
+func (l *listWatch) forceRelist() {
+	l.lastMiss.touch()
+	l.needsRelist.Store(true)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.endWatch()
+	l.stopWatch()
 }
 
-// note keeps and logs what came of a request. It logs only once that a CRD is not installed.
-func (l *listWatch) note(ctx context.Context, err error) {
-	before := *l.err.Swap(&err)
-	switch {
-	case err == nil && before != nil:
-		l.heard.Store(time.Now().UnixNano()) // silence counts from the end of an outage
-	case err == nil || ctx.Err() != nil:
-	case !l.noCRD(err):
-		klog.FromContext(ctx).Error(err, "Cannot list or watch")
-	case !l.noCRD(before):
-		klog.FromContext(ctx).Info("The CRD is not installed, waiting for it")
+func (l *listWatch) requestCheck() {
+	select {
+	case l.checkRequests <- struct{}{}:
+	default: // one is pending
 	}
 }
 
-// noCRD says whether err means that the CRD of an Optional resource is not installed.
-func (l *listWatch) noCRD(err error) bool { return l.options.Optional && apierrors.IsNotFound(err) }
+// recordRequest records and logs the result of a request. A missing optional CRD is logged only once.
+func (l *listWatch) recordRequest(ctx context.Context, err error) {
+	switch previous := l.requestErr.Swap(&err); {
+	case err == nil || ctx.Err() != nil:
+	case !l.isCRDNotInstalled(err):
+		klog.FromContext(ctx).Error(err, "Cannot list or watch")
+	case !l.isCRDNotInstalled(*previous):
+		klog.FromContext(ctx).Info("Waiting for the CRD to be installed")
+	}
+}
 
-// pause returns after the delay, up to doubled by jitter, or false as soon as ctx ends.
-func pause(ctx context.Context, delay time.Duration) bool {
+func (l *listWatch) isCRDNotInstalled(err error) bool {
+	return l.options.Optional && apierrors.IsNotFound(err)
+}
+
+// eventDecoder is the watch.Decoder of one watch.
+type eventDecoder struct {
+	ctx    context.Context
+	source *listWatch
+	body   io.Closer
+	reader *bufio.Reader
+}
+
+func (d *eventDecoder) Close() { d.body.Close() }
+
+func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
+	encoding := detectEncoding(d.reader)
+	eventType, raw, err := encoding.readEvent(d.reader)
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		err = io.EOF // the next watch delivers the whole event
+	}
+	if err != nil {
+		return "", nil, err
+	}
+	if eventType == watch.Error {
+		status := &metav1.Status{}
+		return watch.Error, status, encoding.unmarshal(raw, status)
+	}
+
+	l := d.source
+	l.lastWatchActivity.touch()
+	l.lastConfirmed.touch()
+	o := l.decode(encoding, raw)
+	if eventType == watch.Bookmark || !l.inShard(o) {
+		return watch.Bookmark, o, nil // advances the resourceVersion, and stores nothing
+	}
+	o = l.transform(o)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.remember(d.ctx, o, l.delivered)
+	if eventType == watch.Deleted {
+		delete(l.delivered, cache.MetaObjectToName(o))
+	}
+	return eventType, o, nil
+}
+
+// sleepWithJitter sleeps for one to two times delay. It returns false as soon as ctx is canceled.
+func sleepWithJitter(ctx context.Context, delay time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
@@ -111,3 +237,9 @@ func pause(ctx context.Context, delay time.Duration) bool {
 		return true
 	}
 }
+
+// timestamp is a time that is safe for concurrent use.
+type timestamp struct{ unixNano atomic.Int64 }
+
+func (t *timestamp) touch()         { t.unixNano.Store(time.Now().UnixNano()) }
+func (t *timestamp) get() time.Time { return time.Unix(0, t.unixNano.Load()) }

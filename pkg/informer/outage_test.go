@@ -31,8 +31,8 @@ func TestNotFound(t *testing.T) {
 		}
 		last = next
 	}
-	if !apierrors.IsNotFound(i.lastErr()) {
-		t.Error(i.lastErr())
+	if !apierrors.IsNotFound(i.requestErr()) {
+		t.Error(i.requestErr())
 	}
 }
 
@@ -94,7 +94,7 @@ func TestRefused(t *testing.T) {
 		}
 	}
 	mu.Unlock()
-	go func() { a.frames <- event("ADDED", widget("a", "u", 11, fits)) }()
+	go func() { a.frames <- event("ADDED", widget("a", "u", 11, validSpec)) }()
 	began := time.Now()
 	for ; time.Since(began) < time.Minute; time.Sleep(10 * time.Millisecond) {
 		if _, err := i.Get(key("a")); err == nil {

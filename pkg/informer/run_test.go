@@ -11,17 +11,17 @@ import (
 )
 
 func TestAddIndexers(t *testing.T) {
-	a := newAPI(t, func(int) string { return widgetList(10, widget("a", "u", 9, fits)) })
+	a := newAPI(t, func(int) string { return widgetList(10, widget("a", "u", 9, validSpec)) })
 	i, err := New[*Widget](a.config(), widgets, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := i.AddTypedIndexers(cache.TypedIndexers[*Widget]{"uid": func(w *Widget) ([]string, error) { return []string{string(w.UID)}, nil }}); err != nil {
+	if err := cache.NewTypedSharedIndexInformer[*Widget](i).AddTypedIndexers(cache.TypedIndexers[*Widget]{"uid": func(w *Widget) ([]string, error) { return []string{string(w.UID)}, nil }}); err != nil {
 		t.Fatal(err)
 	}
 	go i.RunWithContext(t.Context())
 	eventually(t, "sync", i.HasSynced)
-	if got, err := i.GetTypedIndexer().ByTypedIndex("uid", "u"); err != nil || len(got) != 1 {
+	if got, err := i.GetIndexer().ByIndex("uid", "u"); err != nil || len(got) != 1 {
 		t.Error(got, err)
 	}
 }
@@ -57,7 +57,7 @@ func TestWatchesLeaveNothing(t *testing.T) {
 	go i.RunWithContext(foreign{ctx})
 	eventually(t, "sync", i.HasSynced)
 	for n := range 50 {
-		a.frames <- event("ADDED", widget("a", "u", 11+n, fits))
+		a.frames <- event("ADDED", widget("a", "u", 11+n, validSpec))
 		a.frames <- ""
 	}
 	eventually(t, "the next watch", func() bool { return a.count(true) == 51 })
@@ -69,9 +69,9 @@ func TestWatchesLeaveNothing(t *testing.T) {
 
 // What RunWithContext has started ends with it.
 func TestRunEnds(t *testing.T) {
-	for name, wait := range map[string]func(*api, *Informer[*Widget]){
-		"watching": func(a *api, i *Informer[*Widget]) { eventually(t, "watch", func() bool { return a.count(true) > 0 }) },
-		"listing":  func(a *api, i *Informer[*Widget]) { eventually(t, "list", func() bool { return a.count(false) > 0 }) },
+	for name, wait := range map[string]func(*api, *Informer){
+		"watching": func(a *api, i *Informer) { eventually(t, "watch", func() bool { return a.count(true) > 0 }) },
+		"listing":  func(a *api, i *Informer) { eventually(t, "list", func() bool { return a.count(false) > 0 }) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			held := make(chan struct{})
@@ -96,7 +96,7 @@ func TestRunEnds(t *testing.T) {
 			case <-time.After(time.Minute):
 				t.Fatal("still runs")
 			}
-			if left := goroutines("keepComparing"); len(left) > 0 {
+			if left := goroutines("runConsistencyChecks"); len(left) > 0 {
 				t.Error(left)
 			}
 			eventually(t, "the last goroutines to end", func() bool {

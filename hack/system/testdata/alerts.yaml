@@ -7,11 +7,11 @@ tests:
     values: 0x1 1x18 _x60
   - series: leader_election_master_status{name="steadwatch", instance="b"}
     values: 0x21 1x60
-  - series: steadwatch_canary_seen_timestamp_seconds{instance="a"}
+  - series: steadwatch_canary_last_observed_timestamp_seconds{instance="a"}
     values: 0x2 120+60x17 _x60
-  - series: steadwatch_canary_seen_timestamp_seconds{instance="b"}
+  - series: steadwatch_canary_last_observed_timestamp_seconds{instance="b"}
     values: 0x22 1380+60x60
-  - series: steadwatch_informer_failing{instance="a", resource="services"}
+  - series: steadwatch_informer_stale{instance="a", resource="services"}
     values: 1x2 0x17 _x60
   - series: workqueue_depth{instance="a", name="webapp"}
     values: 0 5000-500x9 0x9 _x60
@@ -36,13 +36,13 @@ tests:
     values: 1x60
   - series: leader_election_master_status{name="steadwatch", instance="b"}
     values: 0x60
-  - series: steadwatch_canary_seen_timestamp_seconds{instance="a"}
+  - series: steadwatch_canary_last_observed_timestamp_seconds{instance="a"}
     values: 0x60
-  - series: steadwatch_canary_seen_timestamp_seconds{instance="b"}
+  - series: steadwatch_canary_last_observed_timestamp_seconds{instance="b"}
     values: 0x60
-  - series: steadwatch_informer_failing{instance="a", resource="services"}
+  - series: steadwatch_informer_stale{instance="a", resource="services"}
     values: 1x60
-  - series: steadwatch_informer_failing{instance="b", resource="services"}
+  - series: steadwatch_informer_stale{instance="b", resource="services"}
     values: 1x60
   - series: steadwatch_failing_objects{instance="a", controller="webapp"}
     values: 3x60

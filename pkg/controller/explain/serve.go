@@ -99,7 +99,7 @@ func (all kinds) run(w http.ResponseWriter, r *http.Request) {
 	if k != nil && k.object(key) == nil {
 		http.Error(w, fmt.Sprintf("key=%v: there is no such object", key), http.StatusNotFound)
 	} else if k != nil {
-		k.Queue.AddIn(controller.Urgent, key)
+		k.Queue.AddWithPriority(key, controller.High)
 	}
 }
 
@@ -164,8 +164,8 @@ func (all kinds) queues() (qs queues) {
 		q := queue{Kind: k.name(), Workers: k.Queue.Options.Workers, Count: map[string]int{}}
 		for _, e := range k.Queue.Entries() {
 			place := string(e.State)
-			if e.State == controller.Ready {
-				place = e.Lane.String()
+			if e.State == controller.Queued {
+				place = e.Priority.String()
 			}
 			if q.Count[place]++; q.Count[place] <= 20 {
 				q.Entries = append(q.Entries, e)
@@ -179,14 +179,14 @@ func (all kinds) queues() (qs queues) {
 func (all queues) String() string {
 	var text strings.Builder
 	for _, q := range all {
-		ready := q.Count["Urgent"] + q.Count["Normal"] + q.Count["Background"]
+		ready := q.Count["High"] + q.Count["Normal"] + q.Count["Low"]
 		fmt.Fprintf(&text, "%s: %d running on %d workers, %d waiting for a worker, %d for a timer\n",
-			q.Kind, q.Count["Running"], q.Workers, ready, q.Count["Waiting"])
+			q.Kind, q.Count["Processing"], q.Workers, ready, q.Count["Delayed"])
 		table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-		for _, state := range []controller.State{controller.Running, controller.Ready, controller.Waiting} {
+		for _, state := range []controller.State{controller.Processing, controller.Queued, controller.Delayed} {
 			for _, e := range q.Entries {
 				if why, _, _ := strings.Cut(e.Last.Reason, "\n"); e.State == state {
-					fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", state, e.Lane, e.Key, e.When(), why)
+					fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", state, e.Priority, e.Key, e.Describe(), why)
 				}
 			}
 		}

@@ -46,7 +46,7 @@ func TestConditions(t *testing.T) {
 
 func TestFailedWithoutAReason(t *testing.T) {
 	denied := &apierrors.StatusError{ErrStatus: metav1.Status{Code: 400, Message: "admission webhook denied the request"}}
-	if got, want := status.Failed(denied), status.Degraded("ReconcileError", denied.Error()); got != want {
+	if got, want := status.FromError(denied), status.Degraded("ReconcileError", denied.Error()); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }
@@ -55,7 +55,7 @@ func TestFailedWithoutAReason(t *testing.T) {
 func TestFailedWithASentenceAsReason(t *testing.T) {
 	denied := &apierrors.StatusError{ErrStatus: metav1.Status{Code: 403, Reason: "images must come from registry.example.com"}}
 	var conditions []metav1.Condition
-	status.Set(&conditions, 1, status.Failed(denied), status.State{})
+	status.Set(&conditions, 1, status.FromError(denied), status.State{})
 	if errs := validation.ValidateConditions(conditions, nil); len(errs) > 0 {
 		t.Error(errs.ToAggregate())
 	}

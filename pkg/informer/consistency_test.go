@@ -4,14 +4,14 @@ import (
 	"testing"
 )
 
-// A change that no watch has brought, beside an object that does not fit: one more list brings it.
+// A change that no watch has delivered, beside an object that is undecodable: one more list delivers it.
 func TestMissedChange(t *testing.T) {
-	bad, old := widget("bad", "b", 8, misfits), widget("a", "u", 9, fits)
+	bad, old := widget("bad", "b", 8, invalidSpec), widget("a", "u", 9, validSpec)
 	for name, now := range map[string]func(n int) []string{
-		"created":              func(int) []string { return []string{bad, old, widget("b", "v", 11, fits)} },
+		"created":              func(int) []string { return []string{bad, old, widget("b", "v", 11, validSpec)} },
 		"deleted":              func(int) []string { return []string{bad} },
 		"deleted, undecodable": func(int) []string { return []string{old} },
-		"changed all the time": func(n int) []string { return []string{bad, widget("a", "u", min(10+n, 14), fits)} },
+		"changed all the time": func(n int) []string { return []string{bad, widget("a", "u", min(10+n, 14), validSpec)} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -23,13 +23,13 @@ func TestMissedChange(t *testing.T) {
 			})
 			i := start[*Widget](t, a.config(), widgets, Options{})
 			eventually(t, "sync", i.HasSynced)
-			i.CompareNow()
+			i.CheckConsistency()
 			eventually(t, "the change", func() bool { return i.LastSyncResourceVersion() == "14" })
 			if n := a.count(false); n != 4 { // twice the metadata
 				t.Error(n, "lists")
 			}
 			eventually(t, "the next watch", func() bool { return a.count(true) == 2 })
-			i.CompareNow() // nothing is missing any more
+			i.CheckConsistency() // nothing is missing any more
 			eventually(t, "one more list", func() bool { return a.count(false) == 5 })
 		})
 	}

@@ -11,15 +11,15 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-const fits, misfits = `{"timeout":"5s"}`, `{"timeout":"5 minutes"}`
+const validSpec, invalidSpec = `{"timeout":"5s"}`, `{"timeout":"5 minutes"}`
 
 // A Transform that counts, and readers meanwhile: each object is changed once, before anybody can read it.
 func TestTransformOnce(t *testing.T) {
 	a := newAPI(t, func(n int) string {
 		if n == 1 {
-			return widgetList(10, widget("a", "u", 9, fits))
+			return widgetList(10, widget("a", "u", 9, validSpec))
 		}
-		return widgetList(100, widget("a", "u", 99, misfits))
+		return widgetList(100, widget("a", "u", 99, invalidSpec))
 	})
 	i := start[*Widget](t, a.config(), widgets, Options{Transform: func(o Object) {
 		o.SetAnnotations(map[string]string{"seen": o.GetAnnotations()["seen"] + "x"})
@@ -39,9 +39,9 @@ func TestTransformOnce(t *testing.T) {
 			}
 		}
 	}()
-	a.frames <- event("MODIFIED", widget("a", "u", 11, fits))
-	a.frames <- event("MODIFIED", widget("a", "u", 12, misfits))
-	a.frames <- event("ERROR", `{"kind":"Status","status":"Failure","reason":"Expired","code":410}`)
+	a.frames <- event("MODIFIED", widget("a", "u", 11, validSpec))
+	a.frames <- event("MODIFIED", widget("a", "u", 12, invalidSpec))
+	a.frames <- expired
 	eventually(t, "relist", func() bool { return i.LastSyncResourceVersion() == "100" })
 	time.Sleep(100 * time.Millisecond)
 	o, _, _ := i.GetStore().GetByKey("n/a")
@@ -50,7 +50,7 @@ func TestTransformOnce(t *testing.T) {
 	}
 }
 
-// If an object is deleted while it does not fit, handlers get its last version that did.
+// If an object is deleted while it is undecodable, handlers get its last version that did.
 func TestTransformDeleted(t *testing.T) {
 	a := newAPI(t, func(int) string { return widgetList(10) })
 	i := start[*Widget](t, a.config(), widgets, Options{Transform: func(o Object) {
@@ -63,9 +63,9 @@ func TestTransformDeleted(t *testing.T) {
 	eventually(t, "sync", i.HasSynced)
 	var all strings.Builder
 	for n := range 50 {
-		all.WriteString(event("ADDED", widget("a", "u", 11+3*n, fits)))
-		all.WriteString(event("MODIFIED", widget("a", "u", 12+3*n, misfits)))
-		all.WriteString(event("DELETED", widget("a", "u", 13+3*n, misfits)))
+		all.WriteString(event("ADDED", widget("a", "u", 11+3*n, validSpec)))
+		all.WriteString(event("MODIFIED", widget("a", "u", 12+3*n, invalidSpec)))
+		all.WriteString(event("DELETED", widget("a", "u", 13+3*n, invalidSpec)))
 	}
 	a.frames <- all.String()
 	for range 50 {
@@ -77,15 +77,15 @@ func TestTransformDeleted(t *testing.T) {
 
 // While an object exists nobody is told that it does not, nor shown an older version than before.
 func TestGetNeverGoesBack(t *testing.T) {
-	a := newAPI(t, func(int) string { return widgetList(10, widget("a", "u", 9, misfits)) })
+	a := newAPI(t, func(int) string { return widgetList(10, widget("a", "u", 9, invalidSpec)) })
 	i := start[*Widget](t, a.config(), widgets, Options{})
 	eventually(t, "sync", i.HasSynced)
-	a.frames <- event("MODIFIED", widget("a", "u", 10, misfits))
+	a.frames <- event("MODIFIED", widget("a", "u", 10, invalidSpec))
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for n := 11; n < 2000; n += 2 {
-			a.frames <- event("MODIFIED", widget("a", "u", n, fits)) + event("MODIFIED", widget("a", "u", n+1, misfits))
+			a.frames <- event("MODIFIED", widget("a", "u", n, validSpec)) + event("MODIFIED", widget("a", "u", n+1, invalidSpec))
 		}
 	}()
 	missing, back, last := 0, 0, 0
@@ -100,7 +100,7 @@ func TestGetNeverGoesBack(t *testing.T) {
 		}
 		o, err := i.Get(key("a"))
 		var version string
-		var bad *Undecodable
+		var bad *UndecodableError
 		switch {
 		case apierrors.IsNotFound(err):
 			missing++
@@ -123,8 +123,8 @@ func TestGetNeverGoesBack(t *testing.T) {
 func TestWatchAnsweredWithStatus(t *testing.T) {
 	told := make(chan cache.ObjectName, 10)
 	a := newAPI(t, func(int) string { return widgetList(10) })
-	i := start[*Widget](t, a.config(), widgets, Options{})
-	i.OnUndecodable(func(k cache.ObjectName) { told <- k })
+	i := start[*Widget](t, a.config(), widgets, Options{NotifyUndecodable: true})
+	i.onChange(func(k cache.ObjectName) { told <- k })
 	eventually(t, "sync", i.HasSynced)
 	a.frames <- `{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","message":"no","code":403}` + "\n"
 	time.Sleep(200 * time.Millisecond)
@@ -133,7 +133,7 @@ func TestWatchAnsweredWithStatus(t *testing.T) {
 	}
 	select {
 	case k := <-told:
-		t.Errorf("told that %q does not fit", k)
+		t.Errorf("told that %q is undecodable", k)
 	default:
 	}
 }
@@ -143,7 +143,7 @@ func TestFrameCut(t *testing.T) {
 	a := newAPI(t, func(int) string { return widgetList(10) })
 	i := start[*Widget](t, a.config(), widgets, Options{})
 	eventually(t, "sync", i.HasSynced)
-	whole := event("ADDED", widget("a", "u", 11, fits))
+	whole := event("ADDED", widget("a", "u", 11, validSpec))
 	time.Sleep(1100 * time.Millisecond)
 	a.frames <- whole[:len(whole)/2]
 	a.frames <- ""
@@ -154,20 +154,20 @@ func TestFrameCut(t *testing.T) {
 	}
 }
 
-// Whoever was told that an object does not fit is told when it is gone.
+// Whoever was told that an object is undecodable is told when it is gone.
 func TestUndecodableGone(t *testing.T) {
 	told := make(chan cache.ObjectName, 10)
 	a := newAPI(t, func(n int) string {
 		if n == 1 {
-			return widgetList(10, widget("a", "u", 9, misfits))
+			return widgetList(10, widget("a", "u", 9, invalidSpec))
 		}
 		return widgetList(20)
 	})
-	i := start[*Widget](t, a.config(), widgets, Options{})
-	i.OnUndecodable(func(k cache.ObjectName) { told <- k })
+	i := start[*Widget](t, a.config(), widgets, Options{NotifyUndecodable: true})
+	i.onChange(func(k cache.ObjectName) { told <- k })
 	<-told
 	eventually(t, "sync", i.HasSynced)
-	a.frames <- event("ERROR", `{"kind":"Status","status":"Failure","reason":"Expired","code":410}`)
+	a.frames <- expired
 	select {
 	case <-told:
 	case <-time.After(time.Minute):
@@ -178,9 +178,9 @@ func TestUndecodableGone(t *testing.T) {
 	}
 }
 
-// Another object under the name of one that does not fit.
+// Another object under the name of one that is undecodable.
 func TestRecreated(t *testing.T) {
-	a := newAPI(t, func(int) string { return widgetList(10, widget("a", "u1", 9, fits)) })
+	a := newAPI(t, func(int) string { return widgetList(10, widget("a", "u1", 9, validSpec)) })
 	i := start[*Widget](t, a.config(), widgets, Options{})
 	var mu = make(chan string, 100)
 	_, _ = i.AddTypedEventHandler(cache.TypedResourceEventHandlerFuncs[*Widget]{
@@ -189,14 +189,14 @@ func TestRecreated(t *testing.T) {
 		DeleteFunc: func(o cache.DeletedObject[*Widget]) { mu <- "deleted " + string(o.OptionalObj.UID) },
 	})
 	eventually(t, "sync", i.HasSynced)
-	a.frames <- event("MODIFIED", widget("a", "u1", 11, misfits))
-	a.frames <- event("DELETED", widget("a", "u1", 12, misfits))
-	a.frames <- event("ADDED", widget("a", "u2", 13, misfits))
-	a.frames <- event("MODIFIED", widget("a", "u2", 14, fits))
-	a.frames <- event("MODIFIED", widget("a", "u2", 15, misfits))
-	a.frames <- event("ADDED", widget("a", "u3", 17, misfits)) // DELETED was lost
-	a.frames <- event("MODIFIED", widget("a", "u3", 18, fits))
-	for _, want := range []string{"added u1", "deleted u1", "added u2", "deleted u2", "added u3"} {
+	a.frames <- event("MODIFIED", widget("a", "u1", 11, invalidSpec))
+	a.frames <- event("DELETED", widget("a", "u1", 12, invalidSpec))
+	a.frames <- event("ADDED", widget("a", "u2", 13, invalidSpec))
+	a.frames <- event("MODIFIED", widget("a", "u2", 14, validSpec))
+	a.frames <- event("MODIFIED", widget("a", "u2", 15, invalidSpec))
+	a.frames <- event("ADDED", widget("a", "u3", 17, invalidSpec)) // DELETED was lost
+	a.frames <- event("MODIFIED", widget("a", "u3", 18, validSpec))
+	for _, want := range []string{"added u1", "updated u1", "deleted u1", "added u2", "updated u2", "deleted u2", "added u3"} {
 		select {
 		case got := <-mu:
 			if got != want {
@@ -212,12 +212,12 @@ func TestRecreated(t *testing.T) {
 func TestLateEvent(t *testing.T) {
 	a := newAPI(t, func(n int) string {
 		if n == 1 {
-			return widgetList(10, widget("a", "u", 9, fits))
+			return widgetList(10, widget("a", "u", 9, validSpec))
 		}
-		return widgetList(100, widget("a", "u", 99, misfits))
+		return widgetList(100, widget("a", "u", 99, invalidSpec))
 	})
 	i := start[*Widget](t, a.config(), widgets, Options{})
 	eventually(t, "sync", i.HasSynced)
-	a.frames <- event("ERROR", `{"kind":"Status","status":"Failure","reason":"Expired","code":410}`) + event("ADDED", widget("b", "u", 11, fits))
+	a.frames <- expired + event("ADDED", widget("b", "u", 11, validSpec))
 	eventually(t, "relist", func() bool { return i.LastSyncResourceVersion() == "100" })
 }

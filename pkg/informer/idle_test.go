@@ -1,8 +1,8 @@
 package informer
 
 import (
-	"errors"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -29,8 +29,6 @@ func (a *api) poison(from func(r *http.Request) bool) {
 }
 
 func TestConnectionDead(t *testing.T) {
-	defer func(after time.Duration) { silentAfter = after }(silentAfter)
-	silentAfter = 2 * time.Second
 	for name, from := range map[string]func(*http.Request) bool{
 		"at the first list":  func(r *http.Request) bool { return true },
 		"at the first watch": func(r *http.Request) bool { return r.URL.Query().Get("watch") != "" },
@@ -39,43 +37,39 @@ func TestConnectionDead(t *testing.T) {
 			a := newAPI(t, func(int) string { return widgetList(10) })
 			a.poison(from)
 			began := time.Now()
-			i := start[*Widget](t, a.config(), widgets, Options{})
+			i := start[*Widget](t, a.config(), widgets, Options{IdleTimeout: 2 * time.Second})
 			eventually(t, "sync", i.HasSynced)
-			go func() { a.frames <- event("ADDED", widget("a", "u", 11, fits)) }()
+			go func() { a.frames <- event("ADDED", widget("a", "u", 11, validSpec)) }()
 			eventually(t, "event", func() bool { _, err := i.Get(key("a")); return err == nil })
 			t.Log(time.Since(began), a.count(false), "lists", a.count(true), "watches")
 		})
 	}
 }
 
-// A watch that brings nothing, not even bookmarks, is opened again from where it had got to, and nothing is listed.
+// A watch that delivers nothing, not even bookmarks, is opened again from where it had got to, and nothing is listed.
 func TestSilentWatch(t *testing.T) {
-	defer func(after time.Duration) { silentAfter = after }(silentAfter)
-	silentAfter = 1100 * time.Millisecond
 	a := newAPI(t, func(int) string { return widgetList(10) })
-	i := start[*Widget](t, a.config(), widgets, Options{})
+	i := start[*Widget](t, a.config(), widgets, Options{IdleTimeout: 2 * time.Second})
 	eventually(t, "sync", i.HasSynced)
 	eventually(t, "the third watch", func() bool { return a.count(true) == 3 })
-	a.frames <- event("ADDED", widget("a", "u", 11, fits))
+	a.frames <- event("ADDED", widget("a", "u", 11, validSpec))
 	eventually(t, "event", func() bool { _, err := i.Get(key("a")); return err == nil })
-	if n := a.count(false); n != 1 {
+	if n := a.relists(); n != 1 {
 		t.Error(n, "lists")
 	}
-	if err := i.lastErr(); err != nil {
+	if err := i.requestErr(); err != nil {
 		t.Error(err)
 	}
 }
 
-// After an outage, nobody is told that a watch is silent before it has had the time to bring anything.
-func TestHeardAfterOutage(t *testing.T) {
-	i, err := New[*Widget](newAPI(t, nil).config(), widgets, Options{})
-	if err != nil {
-		t.Fatal(err)
+// relists counts the lists that are not consistency checks.
+func (a *api) relists() (n int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, r := range a.requests {
+		if !r.URL.Query().Has("watch") && !strings.Contains(r.Header.Get("Accept"), "as=") {
+			n++
+		}
 	}
-	i.source.heard.Store(0)
-	i.source.note(t.Context(), errors.New("refused"))
-	i.source.note(t.Context(), nil)
-	if silence := time.Since(i.Status().Heard); silence > time.Minute {
-		t.Error(silence)
-	}
+	return n
 }

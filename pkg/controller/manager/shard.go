@@ -1,0 +1,87 @@
+package manager
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// Shards work as in Flux. The API server partitions the objects by a label, and each shard is a Deployment with its own
+// Leases. Shards do not coordinate: to move an object, change its label.
+
+// allShards is the value of Options.Shard that ignores the label.
+const allShards = "*"
+
+func (o *Options) isNamedShard() bool { return o.Shard != "" && o.Shard != allShards }
+
+func (o *Options) leaseName() string {
+	if o.isNamedShard() {
+		return o.Name + "-shard-" + o.Shard
+	}
+	return o.Name
+}
+
+// restrictToShard adds this process's shard to an informer's label selector.
+func (o *Options) restrictToShard(options *informer.Options) {
+	if o.isNamedShard() {
+		addRequirement(options, informer.ShardLabel+"="+o.Shard)
+	} else if o.Shard != allShards {
+		addRequirement(options, "!"+informer.ShardLabel)
+	}
+}
+
+func addRequirement(options *informer.Options, requirement string) {
+	options.LabelSelector = strings.TrimPrefix(options.LabelSelector+","+requirement, ",")
+}
+
+// watchOtherShards returns informers for the name and shard of each object that a primary informer would cache if it
+// had no shard label. They make an object visible whose shard is not running.
+func (m *Manager) watchOtherShards(c *managed, primary informer.Options) cache.Indexer {
+	o := informer.Options{
+		Namespace:     primary.Namespace,
+		LabelSelector: primary.LabelSelector,
+		FieldSelector: primary.FieldSelector,
+		Optional:      primary.Optional,
+		Transform:     keepShardLabel,
+	}
+	addRequirement(&o, informer.ShardLabel)
+	if c.primary[0].Namespace() == metav1.NamespaceAll {
+		return informer.ClusterScoped[*metav1.PartialObjectMetadata](m.factory, c.resource, o).GetIndexer()
+	}
+	return informer.Namespaced[*metav1.PartialObjectMetadata](m.factory, c.resource, o).GetIndexer()
+}
+
+func keepShardLabel(o informer.Object) {
+	o.(*metav1.PartialObjectMetadata).ObjectMeta = metav1.ObjectMeta{
+		Namespace: o.GetNamespace(),
+		Name:      o.GetName(),
+		UID:       o.GetUID(),
+		Labels:    map[string]string{informer.ShardLabel: o.GetLabels()[informer.ShardLabel]},
+	}
+}
+
+// maxShardSeries bounds a metric whose label values come from tenants.
+const maxShardSeries = 100
+
+// countByShard counts objects by their shard label. Shards beyond the first maxShardSeries count as "_other", and an
+// empty label, which no shard selects, as "_empty". Neither is a valid label value.
+func countByShard(objects cache.Indexer) map[string]int {
+	var shards []string
+	for _, o := range objects.List() {
+		shards = append(shards, cmp.Or(o.(metav1.Object).GetLabels()[informer.ShardLabel], "_empty"))
+	}
+	slices.Sort(shards)
+	counts := map[string]int{}
+	for _, shard := range shards {
+		if counts[shard] == 0 && len(counts) >= maxShardSeries {
+			shard = "_other"
+		}
+		counts[shard]++
+	}
+	return counts
+}

@@ -1,0 +1,211 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+)
+
+// ReconcileFunc makes the cluster match the object that key names. It is also called after that object is deleted. It
+// runs concurrently for different keys, never for the same key. An error requeues the key with backoff, unless it is
+// a TerminalError.
+type ReconcileFunc func(ctx context.Context, key cache.ObjectName) (Result, error)
+
+// Result is what a successful reconcile returns. It is ignored if there is an error.
+type Result struct {
+	// RequeueAfter requeues the key after this delay, even without an event. Zero means never.
+	RequeueAfter time.Duration
+	// Reason says what the object is waiting for. Leave it empty for a periodic requeue of a converged object.
+	Reason string
+}
+
+// Outcome describes one reconcile.
+type Outcome struct {
+	Key       cache.ObjectName
+	StartTime time.Time
+	Duration  time.Duration
+	Priority  Priority
+	Result    ResultType
+	Reason    string   // the error, or Result.Reason
+	Writes    []string // the first 20, such as "PATCH deployments/web 200"; see RecordWrites
+
+	ConsecutiveFailures int       // including this reconcile; 0 if it succeeded
+	FailingSince        time.Time // the StartTime of the first of them
+}
+
+// String returns the time, result, duration and writes in one line.
+func (o Outcome) String() string {
+	text := fmt.Sprintf("%s %s in %s", o.StartTime.Format(time.TimeOnly), o.Result, o.Duration.Round(time.Millisecond))
+	return strings.Join(append([]string{text}, o.Writes...), ", ")
+}
+
+// ResultType classifies an Outcome. It is the label "result" in metrics.
+type ResultType string
+
+// The result types. All from ResultError on requeue the key with backoff.
+const (
+	ResultSuccess      ResultType = "success"
+	ResultRequeueAfter ResultType = "requeue_after"
+	ResultTerminal     ResultType = "terminal" // a TerminalError
+	ResultError        ResultType = "error"
+	ResultConflict     ResultType = "conflict" // another client wrote first
+	ResultBlocked      ResultType = "blocked"  // Invalid or AlreadyExists: a user probably has to act
+	ResultTimeout      ResultType = "timeout"
+	ResultPanic        ResultType = "panic"
+)
+
+// TerminalError marks an error that no retry can fix, such as an invalid spec. The key counts as failing, but only
+// the next event enqueues it. TerminalError(nil) is nil.
+func TerminalError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return terminalError{err}
+}
+
+type terminalError struct{ error }
+
+func (e terminalError) Unwrap() error { return e.error }
+
+// IsTerminal reports whether err is or wraps a TerminalError. Joined errors are terminal only if all of them are,
+// because one of them, such as a failed status update, may need a retry.
+func IsTerminal(err error) bool {
+	return allJoined(err, func(err error) bool { return errors.As(err, new(terminalError)) })
+}
+
+// allJoined reports whether every error that was joined into err matches.
+func allJoined(err error, matches func(error) bool) bool {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return !slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return !allJoined(err, matches) })
+	}
+	if inner := errors.Unwrap(err); inner != nil && matches(inner) {
+		return allJoined(inner, matches)
+	}
+	return matches(err)
+}
+
+// gracePeriod is how long a worker waits for a reconcile that has passed its deadline.
+const gracePeriod = 30 * time.Second
+
+var (
+	errTimeout = errors.New("reconcile timed out")
+	errPanic   = errors.New("panic")
+)
+
+// Run runs Options.Workers workers until ctx is canceled. It then shuts the queue down and waits for the reconciles in
+// progress, whose contexts are not canceled. Wait for the caches to sync first. The only error is that of Validate.
+func (q *Queue) Run(ctx context.Context, reconcile ReconcileFunc) error {
+	if err := q.Validate(); err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, q.ShutDown)
+	var workers sync.WaitGroup
+	for range q.Options.Workers {
+		workers.Go(func() {
+			for q.ProcessNextItem(ctx, reconcile) {
+			}
+		})
+	}
+	workers.Wait()
+	return nil
+}
+
+// ProcessNextItem is the body of a worker loop, for callers that run their own. It waits for a key, reconciles it and
+// requeues it if necessary. It returns false once the queue is shut down and either is empty or ctx is canceled.
+func (q *Queue) ProcessNextItem(ctx context.Context, reconcile ReconcileFunc) bool {
+	key, shutdown := q.Get()
+	if shutdown {
+		return false
+	}
+	if ctx.Err() != nil { // after ShutDown, client-go still hands out the remaining keys
+		q.Done(key)
+		return false
+	}
+	logger := klog.LoggerWithValues(klog.FromContext(ctx), "controller", q.Name, "object", key)
+	done := make(chan struct{})
+	go func() { // so that a reconcile that never returns costs its key, but not a worker
+		defer close(done)
+		defer q.Done(key)
+		q.process(klog.NewContext(ctx, logger), key, reconcile)
+	}()
+	select {
+	case <-done:
+	case <-time.After(q.Options.ReconcileTimeout + gracePeriod):
+		logger.Error(errTimeout, "Reconcile ignores its deadline, continuing with other objects")
+	}
+	return true
+}
+
+// process reconciles a key. It is the only place that decides whether the key is requeued.
+func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) {
+	o := Outcome{Key: key, StartTime: time.Now()}
+	writes := &writeLog{}
+	result, err := q.call(context.WithValue(ctx, writeLogKey{}, writes), key, reconcile)
+	o.Duration, o.Writes = time.Since(o.StartTime), writes.list()
+	o.Result, o.Reason = classify(result, err), result.Reason
+	if err != nil {
+		o.Reason = err.Error()
+		klog.FromContext(ctx).Error(err, "Reconcile failed", "result", o.Result, "duration", o.Duration)
+	} else {
+		klog.FromContext(ctx).V(4).Info("Reconciled", "result", o.Result, "duration", o.Duration, "reason", o.Reason)
+	}
+	q.priorities.record(&o, err != nil)
+	if q.Options.OnReconcile != nil {
+		q.Options.OnReconcile(o)
+	}
+
+	switch o.Result {
+	case ResultSuccess, ResultTerminal:
+		q.Forget(key)
+	case ResultRequeueAfter:
+		q.Forget(key)
+		q.AddAfter(key, result.RequeueAfter)
+	default:
+		q.AddRateLimited(key)
+	}
+}
+
+// call calls reconcile with a deadline, and returns a panic as an error.
+func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) (_ Result, err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), q.Options.ReconcileTimeout)
+	defer cancel()
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%w: %v\n%s", errPanic, p, debug.Stack())
+		}
+	}()
+	result, err := reconcile(ctx, key)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("%w: %w", errTimeout, err)
+	}
+	return result, err
+}
+
+func classify(r Result, err error) ResultType {
+	switch {
+	case err == nil && r.RequeueAfter > 0:
+		return ResultRequeueAfter
+	case err == nil:
+		return ResultSuccess
+	case errors.Is(err, errPanic):
+		return ResultPanic
+	case errors.Is(err, errTimeout):
+		return ResultTimeout
+	case IsTerminal(err):
+		return ResultTerminal
+	case apierrors.IsConflict(err):
+		return ResultConflict
+	case allJoined(err, func(err error) bool { return apierrors.IsInvalid(err) || apierrors.IsAlreadyExists(err) }):
+		return ResultBlocked
+	}
+	return ResultError
+}

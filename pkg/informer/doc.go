@@ -1,0 +1,33 @@
+// Package informer provides client-go's SharedIndexInformer on top of a ListerWatcher that keeps a cache current
+// where the generated one stops:
+//
+//   - Every object is decoded on its own. One that fails to decode affects no other, and a lister's Get returns an
+//     [UndecodableError] for it.
+//   - A watch that delivers nothing for 90 seconds is reopened on a new connection.
+//   - Every 5 minutes the cache is compared with the API server, and relisted if it is stale.
+//
+// A new controller gets its informers from a [Factory]. An existing one keeps its generated SharedInformerFactory and
+// calls [Into], or [NewInformerFunc] if it is built on controller-runtime. [NewListerWatcher] is for a pipeline that
+// is assembled by hand.
+//
+// # The path of an object
+//
+//	client.go, idle.go      send LIST and WATCH requests, and end idle ones
+//	json.go, protobuf.go    split a response into objects
+//	decode.go               decodes one object, or returns an UndecodableError
+//	listwatch.go            hands either to client-go's Reflector, and so to its FIFO and store
+//	indexer.go              presents the store to listers, overlaid with this process's writes (writes.go)
+//	callbacks.go            presents the store to event handlers and index functions
+//	consistency.go          compares the store with the API server
+//
+// An UndecodableError travels through the pipeline in the place of its object. The store is therefore the only record
+// of what is undecodable, and readers see all changes in order.
+//
+// # Limits
+//
+//   - A generated lister's List cannot return an error. It has the last good version of an undecodable object, or
+//     omits the object if this process never decoded it. Confirm with Get before you treat an object as deleted.
+//   - A panic in a transform, an index function or an event handler is contained. A call that never returns is not.
+//   - Failed lists are retried and reported by [Informer.Status]. They do not reach a WatchErrorHandler.
+//   - Each resource has its own connection, which its informers in all namespaces of a Factory share.
+package informer

@@ -1,0 +1,89 @@
+package informer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+	"time"
+)
+
+// defaultIdleTimeout exceeds both the time within which the API server responds to a list and the interval of its
+// bookmarks, which are a minute each.
+const defaultIdleTimeout = 90 * time.Second
+
+// WatchIdleTimeout is for rest.Config.Wrap. It ends any client's watches after 90 seconds without data, so that
+// client-go reopens them. Each watch then has its own connection. The informers of this package do not need it.
+func WatchIdleTimeout(next http.RoundTripper) http.RoundTripper {
+	return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+		if !r.URL.Query().Has("watch") {
+			return next.RoundTrip(r) // the log of a pod, for one, may be idle for long
+		}
+		r = r.Clone(r.Context())
+		r.Close = true // keeps later requests off a connection that may go silent, without failing those in flight
+		return idleTimeoutTransport{next: next, timeout: defaultIdleTimeout}.RoundTrip(r)
+	})
+}
+
+type roundTripperFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// idleTimeoutTransport ends a request that delivers nothing for the timeout.
+type idleTimeoutTransport struct {
+	next    http.RoundTripper
+	timeout time.Duration
+	// closeConnection also closes the request's connection. A proxy may answer HTTP/2 pings on a connection whose
+	// backend is gone, and Go would reuse that connection forever.
+	closeConnection bool
+}
+
+func (t idleTimeoutTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	var connection atomic.Pointer[net.Conn]
+	ctx, cancel := context.WithCancel(r.Context())
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(info httptrace.GotConnInfo) { connection.Store(&info.Conn) },
+	})
+	timer := time.AfterFunc(t.timeout, func() {
+		if c := connection.Load(); c != nil && t.closeConnection {
+			(*c).Close()
+		}
+		cancel()
+	})
+	response, err := t.next.RoundTrip(r.WithContext(ctx))
+	if !timer.Stop() {
+		err = fmt.Errorf("no response within %v", t.timeout)
+	}
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	response.Body = &idleTimeoutBody{response.Body, r.URL.Query().Has("watch"), t.timeout, timer, cancel}
+	return response, nil
+}
+
+type idleTimeoutBody struct {
+	io.ReadCloser
+	isWatch bool
+	timeout time.Duration
+	timer   *time.Timer // runs only during Read: a slow reader is not an idle server
+	cancel  context.CancelFunc
+}
+
+func (b *idleTimeoutBody) Read(p []byte) (int, error) {
+	b.timer.Reset(b.timeout)
+	n, err := b.ReadCloser.Read(p)
+	b.timer.Stop()
+	if b.isWatch && err != nil {
+		err = io.EOF // the Reflector resumes after a clean end, but would relist after an error
+	}
+	return n, err
+}
+
+func (b *idleTimeoutBody) Close() error {
+	defer b.cancel()
+	return b.ReadCloser.Close()
+}

@@ -1,0 +1,105 @@
+package informer
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"io"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+)
+
+// The format is described at https://kubernetes.io/docs/reference/using-api/api-concepts/#protobuf-encoding: a
+// prefix, then an envelope (runtime.Unknown) that holds the list. A tag is a field's number and its wire type.
+const (
+	protobufPrefix = "k8s\x00"
+
+	lengthDelimited = 2
+	tagEnvelopeRaw  = 2<<3 | lengthDelimited
+	tagListMeta     = 1<<3 | lengthDelimited
+	tagListItem     = 2<<3 | lengthDelimited
+)
+
+// protobufEncoding reads a list item by item. client-go's decoder needs the whole response in memory.
+type protobufEncoding struct{}
+
+func (protobufEncoding) readList(r *bufio.Reader, list *metav1.List, visit func([]byte)) error {
+	_, _ = r.Discard(len(protobufPrefix))
+	var envelope runtime.TypeMeta
+	var buffer bytes.Buffer // reused, because generated Unmarshal methods copy what they keep
+	if _, err := readField(r, &buffer); err != nil {
+		return err
+	}
+	tag, length, err := readFieldHeader(r)
+	if err != nil || tag != tagEnvelopeRaw || envelope.Unmarshal(buffer.Bytes()) != nil {
+		return errors.Join(errors.New("invalid protobuf envelope"), err)
+	}
+	list.Kind = envelope.Kind
+
+	content := &io.LimitedReader{R: r, N: length}
+	for fields := bufio.NewReader(content); content.N > 0 || fields.Buffered() > 0; {
+		switch tag, err := readField(fields, &buffer); {
+		case err != nil:
+			return err
+		case tag == tagListItem:
+			visit(buffer.Bytes())
+		case tag == tagListMeta:
+			if err := list.ListMeta.Unmarshal(buffer.Bytes()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// readField reads a length-delimited field into buffer. Envelopes and lists have no other fields.
+func readField(r *bufio.Reader, buffer *bytes.Buffer) (tag uint64, err error) {
+	tag, length, err := readFieldHeader(r)
+	if err == nil {
+		buffer.Reset()
+		_, err = io.CopyN(buffer, r, length)
+	}
+	return tag, err
+}
+
+func readFieldHeader(r *bufio.Reader) (uint64, int64, error) {
+	tag, tagErr := binary.ReadUvarint(r)
+	length, err := binary.ReadUvarint(r)
+	return tag, int64(length), cmp.Or(tagErr, err)
+}
+
+func (protobufEncoding) readEvent(r *bufio.Reader) (watch.EventType, []byte, error) {
+	var length uint32
+	if err := binary.Read(r, binary.BigEndian, &length); err != nil {
+		return "", nil, err
+	}
+	var frame bytes.Buffer
+	if _, err := io.CopyN(&frame, r, int64(length)); err != nil {
+		return "", nil, err
+	}
+	var event metav1.WatchEvent
+	err := event.Unmarshal(frame.Bytes())
+	return watch.EventType(event.Type), event.Object.Raw, err
+}
+
+// unmarshal accepts an object in an envelope, as in an event, or without one, as in a list.
+func (protobufEncoding) unmarshal(raw []byte, into runtime.Object) error {
+	if content, ok := bytes.CutPrefix(raw, []byte(protobufPrefix)); ok {
+		var envelope runtime.Unknown
+		if err := envelope.Unmarshal(content); err != nil {
+			return err
+		}
+		raw = envelope.Raw
+	}
+	return into.(interface{ Unmarshal([]byte) error }).Unmarshal(raw)
+}
+
+func (e protobufEncoding) describe(raw []byte, err error) *UndecodableError {
+	undecodable := &UndecodableError{Reason: truncate(err.Error())}
+	_ = e.unmarshal(raw, &undecodable.PartialObjectMetadata) // metadata is the first field of every kind
+	return undecodable
+}

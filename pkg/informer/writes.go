@@ -1,0 +1,125 @@
+package informer
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+)
+
+// ClientConfig returns the config for a controller's clientsets. It gives them read-your-writes consistency: as soon
+// as a Create, Update, UpdateStatus, Patch or Apply returns, the Factory's listers return the result, however late
+// the watch is. After a Delete they return the object with a deletionTimestamp until the watch removes it.
+//
+// If a write succeeds but the resulting object is undecodable, the client returns an error for which [IsUndecodable]
+// is true.
+//
+// Only the watch reports a write whose response was lost, a DeleteCollection, a write through another subresource,
+// API version or a metadata client, and an object that leaves a selector or enters a field selector.
+func (f *Factory) ClientConfig() *rest.Config {
+	config := rest.CopyConfig(f.root.config)
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodGet || isDryRun(r) {
+				return next.RoundTrip(r)
+			}
+			transport := next
+			for _, i := range f.root.Informers() {
+				if key, ok := i.objectAt(r.URL.Path); ok {
+					transport = assumingTransport{next: transport, informer: i, key: key.String()}
+				}
+			}
+			return transport.RoundTrip(r)
+		})
+	})
+	return config
+}
+
+// objectAt parses the path of a write to this informer's resource or its status. A create has no name.
+func (i *Informer) objectAt(urlPath string) (key cache.ObjectName, ok bool) {
+	resource := i.Resource()
+	_, urlPath, _ = strings.Cut(urlPath, "/"+path.Join(cmp.Or(resource.Group, "api"), resource.Version)+"/")
+	parts := strings.Split(urlPath, "/")
+	if len(parts) > 2 && parts[0] == "namespaces" && resource.Resource != "namespaces" {
+		key.Namespace, parts = parts[1], parts[2:]
+	}
+	if len(parts) > 1 {
+		key.Name = parts[1]
+	}
+	return key, parts[0] == resource.Resource && (len(parts) <= 2 || parts[2] == "status") && i.watches(key.Namespace)
+}
+
+// assumingTransport passes the result of one write to one informer.
+type assumingTransport struct {
+	next     http.RoundTripper
+	informer *Informer
+	key      string
+}
+
+func (t assumingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	source, store := t.informer.source, t.informer.store
+	cached, isCached := source.assumed.get(store, t.key).(Object)
+	response, err := t.next.RoundTrip(r)
+	if err != nil || response.StatusCode >= http.StatusMultipleChoices {
+		return response, err
+	}
+	if r.Method == http.MethodDelete {
+		if isCached && cached.GetDeletionTimestamp() == nil {
+			deleted := cached.DeepCopyObject().(Object)
+			deleted.SetDeletionTimestamp(new(metav1.Now()))
+			source.assumed.add(store, deleted)
+		}
+		return response, nil
+	}
+
+	encoding := encodings[response.Header.Get("Content-Type")]
+	isPartial := strings.Contains(r.Header.Get("Accept"), "as=")
+	if encoding == nil || isPartial || encoding == (protobufEncoding{}) && !source.supportsProtobuf() {
+		return response, nil
+	}
+	raw, err := io.ReadAll(response.Body)
+	response.Body.Close()
+	if err != nil {
+		return nil, err
+	}
+	response.Body = io.NopCloser(bytes.NewReader(raw))
+
+	written := source.decode(encoding, raw)
+	selected := source.selector.Matches(labels.Set(written.GetLabels())) && source.inShard(written)
+	if selected && (isCached || source.options.FieldSelector == "") { // only the server can evaluate a field selector
+		o := source.transform(written)
+		inheritLastGood(o, cached)
+		source.assumed.add(store, o)
+	}
+	if undecodable, ok := written.(*UndecodableError); ok {
+		// The client's own decoder would fail in a way that looks like a failed write, or hang.
+		return nil, fmt.Errorf("the write succeeded, but %w", undecodable)
+	}
+	return response, nil
+}
+
+// encodings are indexed by Content-Type.
+var encodings = map[string]encoding{
+	runtime.ContentTypeJSON:     jsonEncoding{},
+	runtime.ContentTypeProtobuf: protobufEncoding{},
+}
+
+// isDryRun looks at the query, and for a delete at the DeleteOptions in the body.
+func isDryRun(r *http.Request) bool {
+	var options metav1.DeleteOptions
+	if encoding := encodings[r.Header.Get("Content-Type")]; r.Method == http.MethodDelete && encoding != nil && r.GetBody != nil {
+		body, _ := r.GetBody() // client-go has it in memory
+		raw, _ := io.ReadAll(body)
+		_ = encoding.unmarshal(raw, &options)
+	}
+	return r.URL.Query().Has("dryRun") || len(options.DryRun) > 0
+}
