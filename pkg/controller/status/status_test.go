@@ -1,8 +1,13 @@
 package status_test
 
 import (
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
+	"unicode"
+	"unicode/utf8"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -11,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
@@ -44,19 +50,49 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-func TestFailedWithoutAReason(t *testing.T) {
-	denied := &apierrors.StatusError{ErrStatus: metav1.Status{Code: 400, Message: "admission webhook denied the request"}}
-	if got, want := status.FromError(denied), status.Degraded("ReconcileError", denied.Error()); got != want {
-		t.Errorf("%+v, want %+v", got, want)
+func TestFromError(t *testing.T) {
+	denied := func(code int32, reason metav1.StatusReason, message string) error {
+		return fmt.Errorf("apply: %w", &apierrors.StatusError{ErrStatus: metav1.Status{Code: code, Reason: reason, Message: message}})
+	}
+	for name, tc := range map[string]struct {
+		err    error
+		state  func(reason, message string) status.State
+		reason string
+	}{
+		"network error":               {errors.New("EOF"), status.Progressing, "ReconcileError"},
+		"conflict":                    {denied(409, "Conflict", ""), status.Progressing, "ReconcileError"},
+		"terminal":                    {controller.TerminalError(errors.New("no")), status.Degraded, "TerminalError"},
+		"invalid child":               {denied(422, "Invalid", ""), status.Degraded, "Invalid"},
+		"name in use":                 {denied(409, "AlreadyExists", ""), status.Degraded, "AlreadyExists"},
+		"webhook without a reason":    {denied(400, "", "denied"), status.Degraded, "BadRequest"},
+		"webhook with a sentence":     {denied(403, "images must be signed", ""), status.Degraded, "Forbidden"},
+		"quota exceeded":              {denied(403, "Forbidden", "exceeded quota: q"), status.Degraded, "Forbidden"},
+		"quota of the same release":   {denied(403, "Forbidden", "status unknown for quota: q"), status.Progressing, "ReconcileError"},
+		"RoleBinding not created yet": {denied(403, "Forbidden", `x is forbidden: User "c" cannot`), status.Waiting, "PermissionDenied"},
+	} {
+		if got, want := status.FromError(tc.err), tc.state(tc.reason, tc.err.Error()); got != want {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
 	}
 }
 
-// Many admission webhooks put their message there. The API server would refuse the whole status.
-func TestFailedWithASentenceAsReason(t *testing.T) {
-	denied := &apierrors.StatusError{ErrStatus: metav1.Status{Code: 403, Reason: "images must come from registry.example.com"}}
-	var conditions []metav1.Condition
-	status.Set(&conditions, 1, status.FromError(denied), status.State{})
-	if errs := validation.ValidateConditions(conditions, nil); len(errs) > 0 {
-		t.Error(errs.ToAggregate())
+func TestUntrustedText(t *testing.T) {
+	for _, text := range []string{
+		"", "a\rb\x1b[2K\u009b\u202e\n", "\xff\xfe", "a sentence",
+		strings.Repeat("x", 40_000), strings.Repeat("世", 40_000), strings.Repeat("\x00", 1000),
+	} {
+		var conditions []metav1.Condition
+		state := status.Degraded(text, "start "+text+" cause")
+		status.Set(&conditions, 1, state, state)
+		if errs := validation.ValidateConditions(conditions, nil); len(errs) > 0 {
+			t.Errorf("%.20q: %v", text, errs.ToAggregate())
+		}
+		got := conditions[0].Message
+		if len(got) > 1024 || !utf8.ValidString(got) || strings.ContainsFunc(got, func(r rune) bool { return !unicode.IsPrint(r) }) {
+			t.Errorf("%.20q: unsafe message %q", text, got)
+		}
+		if !strings.HasPrefix(got, "start ") || !strings.HasSuffix(got, " cause") || status.Sanitize(got) != got {
+			t.Errorf("%.20q: %q has lost an end, or changes when sanitized again", text, got)
+		}
 	}
 }

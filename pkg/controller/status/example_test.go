@@ -1,0 +1,39 @@
+package status_test
+
+import (
+	"context"
+	"fmt"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/fake"
+)
+
+// The last step of a Reconcile.
+func Example() {
+	app := &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web", Generation: 1}}
+	client := fake.NewSimpleClientset(app).PlatformV1alpha1().WebApps("prod")
+	events := record.NewFakeRecorder(1)
+
+	changed := app.DeepCopy()
+	changed.Status.ObservedGeneration = app.Generation
+	status.Set(&changed.Status.Conditions, app.Generation, status.Degraded("Paused", "the rollout is paused"), status.State{})
+	if err := status.Update(context.Background(), client, events, app, changed); err != nil {
+		panic(err)
+	}
+
+	for _, c := range changed.Status.Conditions {
+		fmt.Println(c.Type, c.Status)
+	}
+	fmt.Println(<-events.Events)
+	// Output:
+	// Ready False
+	// Progressing False
+	// Degraded True
+	// Stalled True
+	// DependenciesReady True
+	// Warning Paused the rollout is paused
+}
