@@ -28,6 +28,12 @@ test-long: ## what takes minutes by nature: the controller under every fault
 compare: ## measure it beside client-go and controller-runtime
 	cd hack/controller-runtime && go run ./compare
 
+.PHONY: fuzz
+fuzz: ## fuzz the informer's list and watch decoders, each for FUZZTIME (7m)
+	for target in FuzzList FuzzWatch FuzzProtobuf; do \
+		go test ./pkg/informer -run '^$$' -fuzz $$target -fuzztime $(or $(FUZZTIME),7m) || exit; \
+	done
+
 .PHONY: verify
 verify: ## format, vet, staticcheck, imports, generated files, manifests; prints the size
 	hack/verify.sh

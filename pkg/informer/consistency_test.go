@@ -1,7 +1,16 @@
 package informer
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"runtime"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"k8s.io/client-go/rest"
 )
 
 // A change that no watch has delivered, beside an object that is undecodable: one more list delivers it.
@@ -32,5 +41,58 @@ func TestMissedChange(t *testing.T) {
 			i.CheckConsistency() // nothing is missing any more
 			eventually(t, "one more list", func() bool { return a.count(false) == 5 })
 		})
+	}
+}
+
+// A watch that is silent leads to a consistency check, and is reported only if it has missed something.
+func TestStatusOfSilentWatch(t *testing.T) {
+	t.Parallel()
+	var version atomic.Int32
+	version.Store(9)
+	a := newAPI(t, func(int) string { return widgetList(10, widget("a", "u", int(version.Load()), validSpec)) })
+	i := start[*Widget](t, a.config(), widgets, Options{IdleTimeout: 2 * time.Second})
+	eventually(t, "a check", func() bool { return a.count(false) > a.relists() && i.Status().Error == "" })
+	version.Store(10)
+	eventually(t, "the relist", func() bool { o, err := i.Get(key("a")); return err == nil && o.ResourceVersion == "10" })
+	eventually(t, "the report", func() bool { return strings.Contains(i.Status().Error, "the watch misses events") })
+	eventually(t, "its end", func() bool {
+		a.frames <- event("BOOKMARK", widget("", "", 11, "{}"))
+		return i.Status().Error == ""
+	})
+}
+
+func TestStatusOfUnconfirmedCache(t *testing.T) {
+	a := newAPI(t, func(int) string { return widgetList(10) })
+	i := start[*Widget](t, a.config(), widgets, Options{})
+	eventually(t, "the watch", func() bool { return i.HasSynced() && a.count(true) == 1 })
+	i.source.lastConfirmed.unixNano.Add(-int64(5 * time.Minute))
+	if got := i.Status().Error; !strings.HasPrefix(got, "no watch or list has confirmed the cache for 5m") {
+		t.Error(got)
+	}
+}
+
+// The consistency check holds one object at a time, not one page: here 250 MB.
+func TestCheckMemory(t *testing.T) {
+	const count = 1000
+	var peak atomic.Uint64
+	annotation := strings.Repeat("x", 254<<10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"metadata":{"resourceVersion":"1"},"items":[{}`)
+		for n := range count {
+			fmt.Fprintf(w, `,{"metadata":{"name":"%d","annotations":{"a":"%s"}}}`, n, annotation)
+		}
+		var memory runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&memory)
+		peak.Store(memory.HeapAlloc)
+		fmt.Fprint(w, "]}")
+	}))
+	defer server.Close()
+	i, err := New[*Widget](&rest.Config{Host: server.URL}, widgets, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if stale := i.staleObjects(t.Context()); len(stale) != count || peak.Load() > 100<<20 {
+		t.Errorf("%d objects with %d MiB of heap", len(stale), peak.Load()>>20)
 	}
 }

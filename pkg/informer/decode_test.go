@@ -155,3 +155,32 @@ func TestDecodeList(t *testing.T) {
 		}
 	}
 }
+
+// opaque hides its fields from the decoder.
+type opaque struct{ Widget }
+
+func (o *opaque) UnmarshalJSON(raw []byte) error {
+	return kjson.UnmarshalCaseSensitivePreserveInts(raw, &o.Widget)
+}
+
+// Without the guard, most of these do not return.
+func TestHugeQuantity(t *testing.T) {
+	for spec, field := range map[string]string{
+		`{"cpu":"1e-999999999"}`:                             "/spec/cpu",
+		`{"cpu":" -1.5E-0999999999 "}`:                       "/spec/cpu",
+		`{"cpu":"12345678901234567890e999999999"}`:           "/spec/cpu",
+		`{"cpu":"` + strings.Repeat("9", 1<<20) + `Ki"}`:     "/spec/cpu",
+		`{"big":"x","cpu":"1e-999999999"}`:                   "/spec/big",
+		`{"deep":"\"","nested":[{"cpu":"1e-999999999"}]}`:    "/spec/nested/0/cpu",
+		`{"cpu":"1e9","deep":"1e234567","bytes":"1e234567"}`: "",
+	} {
+		raw, o := []byte(widget("a", "u", 1, spec)), &Widget{}
+		got, hidden := decode(raw, o), decode(raw, &opaque{})
+		if field == "" && (got != nil || hidden != nil || o.Spec.Deep != "1e234567") {
+			t.Errorf("a Git commit is not a quantity: %v, %v, %q", got, hidden, o.Spec.Deep)
+		}
+		if field != "" && (got == nil || hidden == nil || got.Field != field || len(got.Error()) > 2*maxTextLength) {
+			t.Errorf("%.60s: %.200v, %.200v", spec, got, hidden)
+		}
+	}
+}

@@ -1,0 +1,51 @@
+package informer_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"net/http"
+	"net/http/httptest"
+
+	appsv1 "k8s.io/api/apps/v1"
+	appslisters "k8s.io/client-go/listers/apps/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// One undecodable object does not keep the cache from syncing, and the generated lister says what is wrong with it.
+func Example() {
+	server := httptest.NewServer(http.HandlerFunc(serveDeployments))
+	defer server.Close()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+
+	factory := informer.NewFactory(&rest.Config{Host: server.URL})
+	resource := appsv1.SchemeGroupVersion.WithResource("deployments")
+	deployments := informer.Namespaced[*appsv1.Deployment](factory, resource, informer.Options{})
+	lister := appslisters.NewDeploymentLister(deployments.GetIndexer())
+	if err := factory.Start(ctx); err != nil {
+		log.Fatal(err)
+	}
+	informer.WaitForCacheSync(ctx, factory.Informers()...)
+
+	good, _ := lister.Deployments("prod").Get("good")
+	fmt.Println(*good.Spec.Replicas)
+	_, err := lister.Deployments("prod").Get("bad")
+	fmt.Println(err)
+	// Output:
+	// 3
+	// /spec/replicas is "three": not a valid int32
+}
+
+// serveDeployments stands in for the API server.
+func serveDeployments(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Query().Has("watch") {
+		<-r.Context().Done()
+		return
+	}
+	fmt.Fprint(w, `{"metadata": {"resourceVersion": "2"}, "items": [
+		{"metadata": {"namespace": "prod", "name": "bad"}, "spec": {"replicas": "three"}},
+		{"metadata": {"namespace": "prod", "name": "good"}, "spec": {"replicas": 3}}]}`)
+}

@@ -1,0 +1,171 @@
+package informer
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"reflect"
+	"slices"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/klog/v2"
+	clientgo "sigs.k8s.io/json"
+)
+
+// Run the targets with "make fuzz". Each puts one arbitrary item between two good ones.
+
+var specCorpus = []string{
+	validSpec, invalidSpec, `null`, `[]`, `{"deep":"}]\",\\"}`, `{"cpu":"1e-999999999","on":1}`, `{"deep":"1e234567"}`,
+	`{"cpu":"100m","port":"http","since":"2024-01-01T00:00:00Z","bytes":"aGk=","replicas":1,"float":1.5,"every":"1h"}`,
+	`{"values":{"a":[1,1.5,9007199254740993,{"b":null}]},"raw":{"x":[]},"nested":[{"names":["a"],"labels":{"a":"b"}}]}`,
+}
+
+func FuzzList(f *testing.F) {
+	fuzzSpecs(f, func(t *testing.T, items []string) {
+		body := []byte(widgetList(9, items...))
+		checkItems[*Widget](t, items, listed[*Widget](t, body))
+		checkItems[*unstructured.Unstructured](t, items, listed[*unstructured.Unstructured](t, body))
+	})
+}
+
+func FuzzWatch(f *testing.F) {
+	fuzzSpecs(f, func(t *testing.T, items []string) {
+		var body []byte
+		for _, item := range items {
+			body = append(body, `{"type":"ADDED","object":`+item+"}\n"...)
+		}
+		checkItems[*Widget](t, items, watched[*Widget](t, body))
+		checkItems[*metav1.PartialObjectMetadata](t, items, watched[*metav1.PartialObjectMetadata](t, body))
+	})
+}
+
+// fuzzSpecs encodes each input again, as the API server does. Input that is not JSON becomes a string.
+func fuzzSpecs(f *testing.F, check func(t *testing.T, items []string)) {
+	for _, spec := range specCorpus {
+		f.Add(spec)
+	}
+	f.Fuzz(func(t *testing.T, input string) {
+		var value any
+		if clientgo.UnmarshalCaseSensitivePreserveInts([]byte(input), &value) != nil {
+			value = map[string]any{"deep": input, "cpu": input}
+		}
+		spec, err := json.Marshal(value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		check(t, []string{widget("a", "a", 1, validSpec), widget("b", "b", 2, string(spec)), widget("c", "c", 3, validSpec)})
+	})
+}
+
+func checkItems[T Type](t *testing.T, items []string, got []runtime.Object) {
+	if len(got) != len(items) {
+		t.Fatalf("%d of %d items arrived", len(got), len(items))
+	}
+	for n, item := range items {
+		u, undecodable := got[n].(*UndecodableError)
+		if undecodable && (u.Name != "b" || u.ResourceVersion != "2" || len(u.Error()) > 4*maxTextLength) {
+			t.Fatalf("item %d: %#v", n, u)
+		}
+		if undecodable && maskHugeNumbers([]byte(item)) != nil {
+			continue // client-go may never return
+		}
+		want := reflect.New(reflect.TypeFor[T]().Elem()).Interface().(Object)
+		err := clientgo.UnmarshalCaseSensitivePreserveInts([]byte(item), want)
+		if _, ok := want.(*unstructured.Unstructured); !ok {
+			want.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
+		}
+		if undecodable != (err != nil) || err == nil && !reflect.DeepEqual(got[n], want) {
+			t.Fatalf("item %d is %#v, but client-go decodes %#v, %v", n, got[n], want, err)
+		}
+	}
+}
+
+// FuzzProtobuf appends arbitrary bytes to one item of a list and of a watch.
+func FuzzProtobuf(f *testing.F) {
+	for _, seed := range []string{"", "\x12\x06\x0a\x01k\x12\x01v", "\x12\x7f", "\x20\x01", "\x10\x01"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, suffix []byte) {
+		items := [][]byte{marshal(t, configMapAt("n", "a", "1")), nil, marshal(t, configMapAt("n", "c", "3"))}
+		items[1] = append(marshal(t, configMapAt("n", "b", "2")), suffix...)
+		var want []runtime.Object
+		var events []byte
+		for _, item := range items {
+			if m := new(corev1.ConfigMap); m.Unmarshal(item) == nil && m.Name != "" {
+				want = append(want, m)
+			}
+			frame := marshal(t, &metav1.WatchEvent{Type: "ADDED", Object: runtime.RawExtension{Raw: envelope(t, item)}})
+			events = append(binary.BigEndian.AppendUint32(events, uint32(len(frame))), frame...)
+		}
+		for _, got := range [][]runtime.Object{listed[*corev1.ConfigMap](t, protobufList(t, items)), watched[*corev1.ConfigMap](t, events)} {
+			got = slices.DeleteFunc(got, func(o runtime.Object) bool { return lastGood(o) == nil || o.(Object).GetName() == "" })
+			if !reflect.DeepEqual(got, want) {
+				t.Fatalf("got %v, want %v", got, want)
+			}
+		}
+	})
+}
+
+// A list that is cut anywhere must fail. Otherwise the missing objects would be reported as deleted.
+func TestTruncatedList(t *testing.T) {
+	item := marshal(t, configMapAt("n", "a", "1"))
+	for _, body := range [][]byte{
+		protobufList(t, [][]byte{item, item}),
+		[]byte(widgetList(9, widget("a", "a", 1, validSpec), widget("b", "b", 2, validSpec))),
+	} {
+		for n := range len(body) + 1 {
+			page, err := clientOf[*corev1.ConfigMap](t, body[:n]).listPage(t.Context(), metav1.ListOptions{}, unchanged)
+			if err == nil && len(page.Items) != 2 || err != nil && n == len(body) {
+				t.Errorf("%q: %d items, %v", body[:n], len(page.Items), err)
+			}
+		}
+	}
+}
+
+func marshal(t *testing.T, message interface{ Marshal() ([]byte, error) }) []byte {
+	raw, err := message.Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return raw
+}
+
+func envelope(t *testing.T, raw []byte) []byte {
+	return append([]byte(protobufPrefix), marshal(t, &runtime.Unknown{Raw: raw})...)
+}
+
+func protobufList(t *testing.T, items [][]byte) []byte {
+	list := marshal(t, &corev1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: "9"}})
+	for _, item := range items {
+		list = append(binary.AppendUvarint(append(list, tagListItem), uint64(len(item))), item...)
+	}
+	return envelope(t, list)
+}
+
+func listed[T Type](t *testing.T, body []byte) []runtime.Object {
+	page, err := clientOf[T](t, body).listPage(t.Context(), metav1.ListOptions{}, unchanged)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return page.Items
+}
+
+func watched[T Type](t *testing.T, body []byte) (objects []runtime.Object) {
+	quiet := klog.NewContext(t.Context(), klog.Logger{})
+	w, err := newListWatch(clientOf[T](t, body)).watch(quiet, metav1.ListOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for e := range w.ResultChan() {
+		if e.Type != watch.Added {
+			t.Fatal(e)
+		}
+		objects = append(objects, e.Object)
+	}
+	return objects
+}
