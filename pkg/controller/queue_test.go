@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -208,5 +210,54 @@ func TestFailedKeyStays(t *testing.T) {
 	q.Done(k)
 	if state := q.Entries()[0].State; state != Delayed {
 		t.Error(state)
+	}
+}
+
+func TestOwnWorkerLoopLeaksNothing(t *testing.T) {
+	q := NewQueue("x", Options{})
+	defer q.ShutDown()
+	var queue workqueue.TypedRateLimitingInterface[cache.ObjectName] = q
+	for n := range 10_000 {
+		queue.Add(key("a", fmt.Sprint(n)))
+	}
+	for queue.Len() > 0 {
+		k, _ := queue.Get()
+		queue.Forget(k)
+		queue.Done(k)
+	}
+	if n := len(q.Entries()); n > 0 {
+		t.Errorf("%d entries are left", n)
+	}
+}
+
+func TestJitter(t *testing.T) {
+	limiter, perSecond := NewCappedRateLimiter[int](DefaultBaseDelay, DefaultMaxDelay), map[time.Duration]int{}
+	for k := range 2000 {
+		for range 100 {
+			if delay := limiter.When(k); delay <= 0 || delay > DefaultMaxDelay {
+				t.Fatal(delay)
+			}
+		}
+		perSecond[limiter.When(k).Truncate(time.Second)]++
+	}
+	if most := slices.Max(slices.Collect(maps.Values(perSecond))); most > 300 {
+		t.Errorf("%d of 2,000 retries in one second", most)
+	}
+}
+
+func TestShares(t *testing.T) {
+	q := NewQueue("x", Options{Shares: map[Priority]int{High: 5}})
+	defer q.ShutDown()
+	for n := range 300 {
+		priority := Priority(n % 3)
+		q.AddWithPriority(key(priority.String(), fmt.Sprint(n)), priority)
+	}
+	served := map[string]int{}
+	for range 100 {
+		k, _ := q.Get()
+		served[k.Namespace]++
+	}
+	if !maps.Equal(served, map[string]int{"High": 50, "Normal": 40, "Low": 10}) {
+		t.Error(served)
 	}
 }

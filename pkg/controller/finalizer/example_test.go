@@ -1,0 +1,30 @@
+package finalizer_test
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/finalizer"
+)
+
+func Example() {
+	ctx := context.Background()
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker", Finalizers: []string{"example.com/other"}}}
+	nodes := fake.NewClientset(node).CoreV1().Nodes()
+
+	// Add the finalizer before you create what it protects.
+	node, err := finalizer.Add(ctx, nodes, node, "example.com/dns")
+	fmt.Println(node.Finalizers, err)
+
+	// Remove it once the object has a deletionTimestamp and you have cleaned up.
+	err = finalizer.Remove(ctx, nodes, node, "example.com/dns")
+	node, _ = nodes.Get(ctx, "worker", metav1.GetOptions{})
+	fmt.Println(node.Finalizers, err)
+	// Output:
+	// [example.com/other example.com/dns] <nil>
+	// [example.com/other] <nil>
+}
