@@ -70,7 +70,7 @@ func (w *world) createSecret(name string) {
 func (w *world) cached(resource, name string) {
 	w.Helper()
 	w.eventually(name+" to be cached", func() string {
-		for _, i := range w.informers {
+		for _, i := range w.shown[1].Informers {
 			if _, cached, _ := i.GetStore().GetByKey(w.ns + "/" + name); i.String() == resource && !cached {
 				return "not yet"
 			}

@@ -49,7 +49,7 @@ func TestConvergesAndThenWritesNothing(t *testing.T) {
 	if after := w.app(); after.ResourceVersion != before.ResourceVersion || w.reads > 0 {
 		t.Errorf("resourceVersion %s, then %s; %d reads", before.ResourceVersion, after.ResourceVersion, w.reads)
 	}
-	w.createService("db", 80) // of somebody else
+	w.createService("db", 80) // of no WebApp
 	w.expectWrites("")
 	for _, o := range w.queue.Recent() {
 		if o.Key.Name != "web" {
@@ -89,10 +89,10 @@ func TestConfigMap(t *testing.T) {
 	w.must(maps.Delete(t.Context(), "settings", metav1.DeleteOptions{}))
 	w.condition("DependenciesReady", "False ConfigMapMissing")
 	template := func(d *appsv1.Deployment) string { s, _ := json.Marshal(d.Spec.Template); return string(s) }
-	w.patch(`{"replicas": 4, "image": "web:2"}`)
+	w.patch(`{"replicas": 0, "image": "web:2"}`)
 	w.condition("Ready", "False ConfigMapMissing")
-	w.deployment("as it was", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 2 && template(d) == template(first) })
-	w.patch(`{"image": "web:1"}`)
+	w.deployment("only scaled", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 0 && template(d) == template(first) })
+	w.patch(`{"replicas": 4, "image": "web:1"}`)
 	create()
 	w.deployment("scaled, with the same pods", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 4 && template(d) == template(first) })
 
@@ -102,14 +102,14 @@ func TestConfigMap(t *testing.T) {
 	w.deployment("other pods", func(d *appsv1.Deployment) bool { return template(d) != template(first) })
 }
 
-func TestDriftIsSetBack(t *testing.T) {
+func TestDriftIsReverted(t *testing.T) {
 	w := newWorld(t)
 	w.create()
 	w.condition("Ready", "False RollingOut")
 	deployments, services := w.kube.AppsV1().Deployments(w.ns), w.kube.CoreV1().Services(w.ns)
 	change := func(body string) {
 		t.Helper()
-		_, err := deployments.Patch(t.Context(), "web", types.StrategicMergePatchType, []byte(body), metav1.PatchOptions{FieldManager: "somebody"})
+		_, err := deployments.Patch(t.Context(), "web", types.StrategicMergePatchType, []byte(body), metav1.PatchOptions{FieldManager: "other"})
 		w.must(err)
 	}
 	change(`{"metadata":{"labels":{"team":"shop"}},"spec":{"template":{"spec":{"containers":[{"name":"app","image":"evil:1","imagePullPolicy":"Never"},{"name":"sidecar","image":"proxy"}]}}}}`)
@@ -117,7 +117,7 @@ func TestDriftIsSetBack(t *testing.T) {
 		return slices.ContainsFunc(d.Spec.Template.Spec.Containers, func(c corev1.Container) bool { return c.Image == "web:1" && c.ImagePullPolicy == "Never" })
 	})
 	if d.Labels["team"] != "shop" || len(d.Spec.Template.Spec.Containers) != 2 {
-		t.Errorf("what somebody else has added is gone: %+v", d)
+		t.Errorf("what another writer has added is gone: %+v", d)
 	}
 	w.written()
 	change(`{"metadata":{"labels":{"team":"other"}}}`)
@@ -170,7 +170,7 @@ func TestReplicasBelongToWhoeverSetsThem(t *testing.T) {
 	w.patch(`{"replicas": 2}`)
 	replicas(2, "web:3")
 
-	// client-go cannot extract what we have applied to a Deployment with one variable twice.
+	// Duplicate list keys, which a Deployment allows, must not hide who owns the replicas.
 	w.patch(`{"replicas": null}`)
 	twice := `[{"op": "add", "path": "/spec/template/spec/containers/0/env", "value": [{"name": "A"}, {"name": "A"}]}]`
 	_, err = w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.JSONPatchType, []byte(twice), metav1.PatchOptions{})
@@ -179,7 +179,7 @@ func TestReplicasBelongToWhoeverSetsThem(t *testing.T) {
 	replicas(2, "web:4")
 }
 
-func TestForeignChildIsNotTakenOver(t *testing.T) {
+func TestForeignChildIsNotAdopted(t *testing.T) {
 	w := newWorld(t)
 	deployments, pods := w.kube.AppsV1().Deployments(w.ns), map[string]string{"app": "legacy"}
 	legacy, err := deployments.Create(t.Context(), &appsv1.Deployment{
@@ -201,7 +201,6 @@ func TestForeignChildIsNotTakenOver(t *testing.T) {
 	w.condition("Ready", "False AlreadyExists")
 	w.deployment("untouched", untouched)
 	w.must(deployments.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	w.must(w.kube.CoreV1().Services(w.ns).Delete(t.Context(), "web", metav1.DeleteOptions{})) // of the first, in place of a garbage collector
 	w.condition("Degraded", "False AsExpected")
 	w.deployment("ours", func(d *appsv1.Deployment) bool { return d.Spec.Template.Spec.Containers[0].Image == "web:1" })
 }
@@ -248,7 +247,7 @@ func TestOrphansAreNotDrained(t *testing.T) {
 }
 
 // What a WebApp has lost it does not take back, since it may be about to be deleted. The next one of that name does.
-func TestOrphansAreTakenOver(t *testing.T) {
+func TestOrphansAreAdopted(t *testing.T) {
 	w := newWorld(t)
 	w.create()
 	w.condition("Ready", "False RollingOut")
@@ -264,12 +263,12 @@ func TestOrphansAreTakenOver(t *testing.T) {
 	time.Sleep(time.Second) // times in metadata are whole seconds
 	w.create(func(s *v1alpha1.WebAppSpec) { s.Replicas = nil })
 	w.condition("Ready", "False RollingOut")
-	w.deployment("taken over", func(d *appsv1.Deployment) bool {
+	w.deployment("adopted", func(d *appsv1.Deployment) bool {
 		return d.UID == left.UID && *d.Spec.Replicas == 2 && metav1.IsControlledBy(d, w.app())
 	})
 }
 
-// Somebody may take the Deployment from the WebApp before the cache knows.
+// A user may release the Deployment from the WebApp before the cache knows.
 func TestReleasedDeploymentIsNotDrained(t *testing.T) {
 	w := newWorld(t)
 	w.create()

@@ -1,13 +1,18 @@
 package v1alpha1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
 
 // Finalizer holds a deleted WebApp until its pods have been drained, for at most
 // spec.drainTimeout.
 const Finalizer = "platform.tejo.dev/drain"
 
 // WebApp runs one stateless web application: a Deployment and a Service of the
-// same name in the same namespace, both owned by it.
+// same name in the same namespace, both owned by it. Permission to create a
+// WebApp is as powerful as permission to create a Deployment.
 //
 // +genclient
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
@@ -23,6 +28,7 @@ const Finalizer = "platform.tejo.dev/drain"
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Message",type=string,priority=1,JSONPath=`.status.conditions[?(@.type=="Ready")].message`
 // +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",message="metadata.name becomes the name of a Service: at most 63 lower-case letters, digits and '-', starting with a letter and not ending with '-'"
+// +kubebuilder:validation:XValidation:rule="self.spec.?template.?metadata.?labels[?'platform.tejo.dev/webapp'].orValue(self.metadata.name) == self.metadata.name",fieldPath=".spec.template.metadata.labels",message="the label platform.tejo.dev/webapp selects the pods and is always the WebApp's name: remove it"
 type WebApp struct {
 	metav1.TypeMeta `json:",inline"`
 	// +optional
@@ -31,23 +37,33 @@ type WebApp struct {
 	// +required
 	Spec WebAppSpec `json:"spec"`
 	// +optional
+	// +kubebuilder:default={observedGeneration:-1}
 	Status WebAppStatus `json:"status,omitempty"`
 }
 
-// WebAppSpec is what the user wants.
+// WebAppSpec is the desired state of a WebApp.
+//
+// image, port and configRef are shorthands that are added to the first container
+// of template: as its image, its port named "http" and its first envFrom entry.
+// They never override the template: a contradiction is rejected. Without a
+// template, the pod has one container, named "app".
+//
+// +kubebuilder:validation:XValidation:rule="has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(\"\") != \"\"",fieldPath=".image",reason="FieldValueRequired",message="set spec.image or spec.template.spec.containers[0].image"
+// +kubebuilder:validation:XValidation:rule="!has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(self.image) == self.image",fieldPath=".image",message="contradicts spec.template.spec.containers[0].image: remove one of the two"
+// +kubebuilder:validation:XValidation:rule="!has(self.port) || !self.?template.?spec.?containers[?0].?ports.hasValue() || self.template.spec.containers[0].ports.all(p, !has(p.name) || p.name != 'http' || p.containerPort == self.port)",fieldPath=".port",message="contradicts the port named http in spec.template.spec.containers[0].ports: remove one of the two"
 type WebAppSpec struct {
-	// image is the container image, by tag or by digest.
+	// image is the image of the first container, by tag or by digest. It is
+	// required unless the template sets it.
 	//
-	// +required
+	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	// +kubebuilder:validation:XValidation:rule="!self.matches('\\\\s')",message="image must not contain white space"
-	Image string `json:"image"`
+	Image string `json:"image,omitempty"`
 
-	// replicas is the number of pods. Leave it out to let somebody else decide,
-	// such as a HorizontalPodAutoscaler on the Deployment: Steadwatch then leaves
-	// the number as it is. An autoscaler on the WebApp itself needs a number to
-	// start from.
+	// replicas is the number of pods. If it is omitted, the Deployment keeps its
+	// current number (1 when new), so that a HorizontalPodAutoscaler can target the
+	// Deployment. An autoscaler that targets the WebApp needs it to be set.
 	//
 	// +optional
 	// +kubebuilder:validation:Minimum=0
@@ -55,28 +71,51 @@ type WebAppSpec struct {
 	Replicas *int32 `json:"replicas,omitempty"`
 
 	// configRef names a ConfigMap in the same namespace whose keys become the
-	// container's environment. A change to its content rolls the pods. While it
-	// is missing, DependenciesReady is False and the Deployment is neither created
-	// nor changed, not even for a new image.
+	// first container's environment. A change to its content rolls the pods. While
+	// it is missing, DependenciesReady is False and the Deployment is not created.
+	// An existing one is still scaled, but keeps its pod template.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="configRef must be the name of a ConfigMap in the same namespace: lower-case letters, digits, '-' and '.'"
 	ConfigRef string `json:"configRef,omitempty"`
 
-	// port is what the container listens on, and the port of the Service: callers
-	// and ApplicationRoutes have to follow a change.
+	// port is the TCP port that the first container listens on. Unless ports is
+	// set, it is also the port of the Service. It defaults to that container's port
+	// named "http", then to its first TCP port, then to 8080. It has no default if
+	// both template and ports are set.
 	//
 	// +optional
-	// +default=8080
-	// +kubebuilder:default=8080
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port,omitempty"`
 
-	// drainTimeout bounds how long a deletion waits for the pods to end, from 0s
-	// (do not wait) to 24h. When it is over the object goes, drained or not. It
-	// gives the pods no more time than their terminationGracePeriodSeconds.
+	// ports are the ports of the Service. By default it has one, named "http",
+	// which exposes port.
+	//
+	// +optional
+	// +listType=map
+	// +listMapKey=port
+	// +listMapKey=protocol
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:XValidation:rule="size(self) == 1 || self.all(p, has(p.name) && self.exists_one(q, has(q.name) && q.name == p.name))",message="each of several ports needs a unique name"
+	Ports []ServicePort `json:"ports,omitempty"`
+
+	// template describes the pods, as in a Deployment. For its fields, see
+	// "kubectl explain deployment.spec.template". Of its metadata, only labels and
+	// annotations are used.
+	//
+	// Every ConfigMap that it refers to is treated like configRef, except that an
+	// optional one may be missing. Secrets are not read, so a change to one does not
+	// roll the pods. If the API server rejects the resulting Deployment, the status
+	// says why and the running Deployment stays as it is.
+	//
+	// +optional
+	Template *corev1.PodTemplateSpec `json:"template,omitempty"`
+
+	// drainTimeout bounds how long a deletion waits for the pods to terminate, from
+	// 0s (do not wait) to 24h. After that the WebApp is deleted, drained or not. It
+	// does not extend the pods' terminationGracePeriodSeconds.
 	//
 	// +optional
 	// +default="30s"
@@ -87,11 +126,52 @@ type WebAppSpec struct {
 	DrainTimeout *metav1.Duration `json:"drainTimeout,omitempty"`
 }
 
+// ServicePort is one port of a WebApp's Service.
+type ServicePort struct {
+	// name is a DNS label. It is required if there are several ports.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
+	Name string `json:"name,omitempty"`
+
+	// port is the port that clients connect to.
+	//
+	// +required
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	Port int32 `json:"port"`
+
+	// targetPort is the number or the name of a port of the pod. As in a Service,
+	// it defaults to the number that clients connect to.
+	//
+	// +optional
+	// +kubebuilder:validation:XIntOrString
+	// +kubebuilder:validation:MaxLength=15
+	// +kubebuilder:validation:XValidation:rule="type(self) == string || int(self) >= 1 && int(self) <= 65535",message="targetPort must be a number from 1 to 65535 or the name of a container port"
+	TargetPort *intstr.IntOrString `json:"targetPort,omitempty"`
+
+	// protocol is TCP (the default), UDP or SCTP.
+	//
+	// +optional
+	// +kubebuilder:default=TCP
+	// +kubebuilder:validation:Enum=TCP;UDP;SCTP
+	Protocol corev1.Protocol `json:"protocol,omitempty"`
+
+	// appProtocol tells gateways and meshes the application protocol, for example
+	// kubernetes.io/h2c.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxLength=316
+	AppProtocol *string `json:"appProtocol,omitempty"`
+}
+
 // WebAppStatus is what the controller has observed.
 type WebAppStatus struct {
 	// observedGeneration is the metadata.generation that the rest of the status
 	// was computed from. If it is lower than the current one, the status describes
-	// an older spec.
+	// an older spec. It is -1 until the first reconcile, so that Helm and Flux do not
+	// take a new WebApp for ready.
 	//
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
@@ -118,8 +198,8 @@ type WebAppStatus struct {
 
 	// conditions say whether the WebApp is ready. Ready is the one to wait for:
 	// all pods run what the spec asks for. While it is False, Progressing says that
-	// this only needs time, and Degraded that somebody has to help.
-	// DependenciesReady says whether the ConfigMap exists.
+	// this only needs time, and Degraded and Stalled that it needs intervention.
+	// DependenciesReady says whether all required ConfigMaps exist.
 	//
 	// +optional
 	// +listType=map
@@ -127,7 +207,7 @@ type WebAppStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// WebAppList is what a LIST returns.
+// WebAppList is a list of WebApps.
 //
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 // +kubebuilder:object:root=true

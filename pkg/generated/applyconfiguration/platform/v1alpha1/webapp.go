@@ -15,7 +15,8 @@ import (
 // with apply.
 //
 // WebApp runs one stateless web application: a Deployment and a Service of the
-// same name in the same namespace, both owned by it.
+// same name in the same namespace, both owned by it. Permission to create a
+// WebApp is as powerful as permission to create a Deployment.
 type WebAppApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration    `json:""`
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`

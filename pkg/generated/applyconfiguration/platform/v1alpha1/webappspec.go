@@ -6,33 +6,53 @@
 package v1alpha1
 
 import (
-	v1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // WebAppSpecApplyConfiguration represents a declarative configuration of the WebAppSpec type for use
 // with apply.
 //
-// WebAppSpec is what the user wants.
+// WebAppSpec is the desired state of a WebApp.
+//
+// image, port and configRef are shorthands that are added to the first container
+// of template: as its image, its port named "http" and its first envFrom entry.
+// They never override the template: a contradiction is rejected. Without a
+// template, the pod has one container, named "app".
 type WebAppSpecApplyConfiguration struct {
-	// image is the container image, by tag or by digest.
+	// image is the image of the first container, by tag or by digest. It is
+	// required unless the template sets it.
 	Image *string `json:"image,omitempty"`
-	// replicas is the number of pods. Leave it out to let somebody else decide,
-	// such as a HorizontalPodAutoscaler on the Deployment: Steadwatch then leaves
-	// the number as it is. An autoscaler on the WebApp itself needs a number to
-	// start from.
+	// replicas is the number of pods. If it is omitted, the Deployment keeps its
+	// current number (1 when new), so that a HorizontalPodAutoscaler can target the
+	// Deployment. An autoscaler that targets the WebApp needs it to be set.
 	Replicas *int32 `json:"replicas,omitempty"`
 	// configRef names a ConfigMap in the same namespace whose keys become the
-	// container's environment. A change to its content rolls the pods. While it
-	// is missing, DependenciesReady is False and the Deployment is neither created
-	// nor changed, not even for a new image.
+	// first container's environment. A change to its content rolls the pods. While
+	// it is missing, DependenciesReady is False and the Deployment is not created.
+	// An existing one is still scaled, but keeps its pod template.
 	ConfigRef *string `json:"configRef,omitempty"`
-	// port is what the container listens on, and the port of the Service: callers
-	// and ApplicationRoutes have to follow a change.
+	// port is the TCP port that the first container listens on. Unless ports is
+	// set, it is also the port of the Service. It defaults to that container's port
+	// named "http", then to its first TCP port, then to 8080. It has no default if
+	// both template and ports are set.
 	Port *int32 `json:"port,omitempty"`
-	// drainTimeout bounds how long a deletion waits for the pods to end, from 0s
-	// (do not wait) to 24h. When it is over the object goes, drained or not. It
-	// gives the pods no more time than their terminationGracePeriodSeconds.
-	DrainTimeout *v1.Duration `json:"drainTimeout,omitempty"`
+	// ports are the ports of the Service. By default it has one, named "http",
+	// which exposes port.
+	Ports []ServicePortApplyConfiguration `json:"ports,omitempty"`
+	// template describes the pods, as in a Deployment. For its fields, see
+	// "kubectl explain deployment.spec.template". Of its metadata, only labels and
+	// annotations are used.
+	//
+	// Every ConfigMap that it refers to is treated like configRef, except that an
+	// optional one may be missing. Secrets are not read, so a change to one does not
+	// roll the pods. If the API server rejects the resulting Deployment, the status
+	// says why and the running Deployment stays as it is.
+	Template *v1.PodTemplateSpec `json:"template,omitempty"`
+	// drainTimeout bounds how long a deletion waits for the pods to terminate, from
+	// 0s (do not wait) to 24h. After that the WebApp is deleted, drained or not. It
+	// does not extend the pods' terminationGracePeriodSeconds.
+	DrainTimeout *metav1.Duration `json:"drainTimeout,omitempty"`
 }
 
 // WebAppSpecApplyConfiguration constructs a declarative configuration of the WebAppSpec type for use with
@@ -73,10 +93,31 @@ func (b *WebAppSpecApplyConfiguration) WithPort(value int32) *WebAppSpecApplyCon
 	return b
 }
 
+// WithPorts adds the given value to the Ports field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Ports field.
+func (b *WebAppSpecApplyConfiguration) WithPorts(values ...*ServicePortApplyConfiguration) *WebAppSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithPorts")
+		}
+		b.Ports = append(b.Ports, *values[i])
+	}
+	return b
+}
+
+// WithTemplate sets the Template field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Template field is set to the value of the last call.
+func (b *WebAppSpecApplyConfiguration) WithTemplate(value v1.PodTemplateSpec) *WebAppSpecApplyConfiguration {
+	b.Template = &value
+	return b
+}
+
 // WithDrainTimeout sets the DrainTimeout field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the DrainTimeout field is set to the value of the last call.
-func (b *WebAppSpecApplyConfiguration) WithDrainTimeout(value v1.Duration) *WebAppSpecApplyConfiguration {
+func (b *WebAppSpecApplyConfiguration) WithDrainTimeout(value metav1.Duration) *WebAppSpecApplyConfiguration {
 	b.DrainTimeout = &value
 	return b
 }

@@ -16,7 +16,8 @@ import (
 type WebAppStatusApplyConfiguration struct {
 	// observedGeneration is the metadata.generation that the rest of the status
 	// was computed from. If it is lower than the current one, the status describes
-	// an older spec.
+	// an older spec. It is -1 until the first reconcile, so that Helm and Flux do not
+	// take a new WebApp for ready.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
 	// replicas is the number of pods that the Deployment has, of any age.
 	Replicas *int32 `json:"replicas,omitempty"`
@@ -28,8 +29,8 @@ type WebAppStatusApplyConfiguration struct {
 	Selector *string `json:"selector,omitempty"`
 	// conditions say whether the WebApp is ready. Ready is the one to wait for:
 	// all pods run what the spec asks for. While it is False, Progressing says that
-	// this only needs time, and Degraded that somebody has to help.
-	// DependenciesReady says whether the ConfigMap exists.
+	// this only needs time, and Degraded and Stalled that it needs intervention.
+	// DependenciesReady says whether all required ConfigMaps exist.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 }
 

@@ -1,0 +1,81 @@
+// Command podschema adjusts the schema of spec.template in a generated CRD, in place. Markers cannot do that, because
+// the types belong to k8s.io/api.
+package main
+
+import (
+	"log"
+	"math"
+	"os"
+
+	"sigs.k8s.io/yaml"
+)
+
+type object = map[string]any
+
+// quantity matches the strings that resource.ParseQuantity accepts, with a bounded exponent.
+const quantity = `^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$`
+
+func main() {
+	if err := run(os.Args[1]); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(file string) error {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	var crd object
+	if err := yaml.Unmarshal(data, &crd); err != nil {
+		return err
+	}
+	for _, version := range at(crd, "spec")["versions"].([]any) {
+		template := at(version, "schema", "openAPIV3Schema", "properties", "spec", "properties", "template", "properties")
+		delete(at(template, "spec", "properties"), "ephemeralContainers") // not allowed in a template
+		adjust(at(template, "metadata"))
+		adjust(at(template, "spec"))
+	}
+	if data, err = yaml.Marshal(crd); err != nil {
+		return err
+	}
+	return os.WriteFile(file, append([]byte("---\n"), data...), 0o644)
+}
+
+// at returns the object at a path, or nil.
+func at(value any, path ...string) object {
+	o, _ := value.(object)
+	for _, name := range path {
+		o, _ = o[name].(object)
+	}
+	return o
+}
+
+func adjust(schema object) {
+	if schema == nil {
+		return
+	}
+	// With descriptions, the CRD exceeds the 256 KiB annotation that client-side apply stores it in.
+	delete(schema, "description")
+
+	switch intOrString := schema["x-kubernetes-int-or-string"] == true; {
+	case intOrString && schema["pattern"] != nil:
+		// A Deployment accepts "cpu: 0.5", but a CRD has no type for "number or string". So allow every type, and
+		// rule out booleans, objects and arrays with constraints that none of them meets.
+		clear(schema)
+		schema["x-kubernetes-preserve-unknown-fields"] = true
+		schema["pattern"], schema["maxLength"] = quantity, 64
+		schema["minimum"], schema["maximum"] = 0, 1e18
+		schema["not"] = object{"enum": []bool{true, false}}
+		schema["minProperties"], schema["maxProperties"] = 1, 0
+		schema["minItems"], schema["maxItems"] = 1, 0
+	case intOrString: // a larger number would fail to decode
+		schema["minimum"], schema["maximum"] = 0, math.MaxInt32
+	}
+
+	for _, property := range at(schema, "properties") {
+		adjust(at(property))
+	}
+	adjust(at(schema, "items"))
+	adjust(at(schema, "additionalProperties"))
+}

@@ -1,0 +1,36 @@
+package child_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// A controller keeps a ConfigMap for each Service.
+func Example() {
+	kube, factory := fake.NewClientset(), informer.NewFactory(&rest.Config{})
+
+	// In the controller's constructor:
+	cached := informer.Namespaced[*corev1.ConfigMap](factory, corev1.SchemeGroupVersion.WithResource("configmaps"),
+		informer.Options{Transform: child.TrimMetadata})
+	configMaps := child.NewSet(corev1.SchemeGroupVersion.WithKind("Service"), cached, kube.CoreV1().ConfigMaps, "addresses")
+
+	// In Reconcile:
+	owner := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "db", UID: "1"}}
+	desired := corev1ac.ConfigMap("db-address", owner.Namespace).WithData(map[string]string{"host": "db.prod"})
+	applied, err := configMaps.Apply(context.Background(), owner, desired)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(applied.Name, "is controlled by", metav1.GetControllerOf(applied).Name)
+	// Output: db-address is controlled by db
+}

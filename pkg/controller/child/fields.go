@@ -1,0 +1,131 @@
+package child
+
+import (
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+	"sigs.k8s.io/structured-merge-diff/v6/value"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+var (
+	hashPath  = pathOf("metadata", "annotations", hashAnnotation)
+	shardPath = pathOf("metadata", "labels", informer.ShardLabel)
+
+	// untracked are the fields of a configuration that the API server leaves out of managedFields.
+	untracked = fieldpath.NewSet(pathOf("apiVersion"), pathOf("kind"), pathOf("status"),
+		pathOf("metadata", "name"), pathOf("metadata", "namespace"))
+)
+
+func pathOf(names ...string) (path fieldpath.Path) {
+	for _, name := range names {
+		path = append(path, fieldpath.PathElement{FieldName: &name})
+	}
+	return path
+}
+
+func contentOf(o runtime.Object) map[string]any {
+	content, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o) // it was decoded from the API server's response
+	return content
+}
+
+func fieldsOf(entry metav1.ManagedFieldsEntry) *fieldpath.Set {
+	fields := fieldpath.NewSet()
+	_ = fields.FromJSON(entry.FieldsV1.GetRawReader()) // fields that fail to parse count as not owned
+	return fields
+}
+
+// managedFields returns the union of the selected managedFields entries.
+func managedFields(o metav1.Object, selected func(metav1.ManagedFieldsEntry) bool) *fieldpath.Set {
+	fields := fieldpath.NewSet()
+	for _, entry := range o.GetManagedFields() {
+		if selected(entry) {
+			fields = fields.Union(fieldsOf(entry))
+		}
+	}
+	return fields
+}
+
+// within returns the fields that are at or below one of roots.
+func within(fields, roots *fieldpath.Set) *fieldpath.Set {
+	return fields.Difference(fields.RecursiveDifference(roots))
+}
+
+// missingFields returns, sorted, the fields of desired that are not in owned. A field manager loses a field whenever
+// another writer changes or removes it, so this detects drift without a schema and without comparing values.
+func missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, current runtime.Object) []fieldpath.Path {
+	var live any
+	if strings.Contains(desired.GetAPIVersion(), ".") { // only then can it be a custom resource with free-form fields
+		live = contentOf(current)
+	}
+	missing := slices.DeleteFunc(missingBelow(owned, desired.Object, live), untracked.Has)
+	slices.SortFunc(missing, fieldpath.Path.Compare)
+	return missing
+}
+
+// missingBelow is missingFields for the members of one map or list. live is its current value, or nil if unknown.
+func missingBelow(owned *fieldpath.Set, desired, live any) (missing []fieldpath.Path) {
+	check := func(element fieldpath.PathElement, desired, live any) {
+		if below, found := owned.Children.Get(element); found {
+			for _, path := range missingBelow(below, desired, live) {
+				missing = append(missing, append(fieldpath.Path{element}, path...))
+			}
+			return
+		}
+		// A free-form map that has lost all its keys looks like an atomic map that is intact. Only its value tells.
+		_, isMap := desired.(map[string]any)
+		if !owned.Members.Has(element) || isMap && live != nil && !equality.Semantic.DeepDerivative(desired, live) {
+			missing = append(missing, fieldpath.Path{element})
+		}
+	}
+	switch desired := desired.(type) {
+	case map[string]any:
+		liveFields, _ := live.(map[string]any)
+		for name, field := range desired {
+			check(fieldpath.PathElement{FieldName: &name}, field, liveFields[name])
+		}
+	case []any:
+		for i, item := range desired {
+			element := elementFor(owned, item, i)
+			check(element, item, itemFor(element, live))
+		}
+	}
+	return missing
+}
+
+// elementFor returns the path element under which a list item is owned, or else one with its index.
+func elementFor(owned *fieldpath.Set, item any, index int) fieldpath.PathElement {
+	for element := range owned.Members.All() {
+		if selects(element, item) {
+			return element
+		}
+	}
+	return fieldpath.PathElement{Index: &index}
+}
+
+// itemFor returns the item of a list that element selects, or nil.
+func itemFor(element fieldpath.PathElement, list any) any {
+	items, _ := list.([]any)
+	if i := slices.IndexFunc(items, func(item any) bool { return selects(element, item) }); i >= 0 {
+		return items[i]
+	}
+	return nil
+}
+
+// selects reports whether an element such as [name="app"] identifies a list item. The item may omit a key that has a
+// default, such as the protocol of a port.
+func selects(element fieldpath.PathElement, item any) bool {
+	if element.Key == nil {
+		return element.Value != nil && value.Equals(*element.Value, value.NewValueInterface(item))
+	}
+	fields, _ := item.(map[string]any)
+	return !slices.ContainsFunc(*element.Key, func(key value.Field) bool {
+		return fields[key.Name] != nil && !value.Equals(key.Value, value.NewValueInterface(fields[key.Name]))
+	})
+}
