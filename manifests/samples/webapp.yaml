@@ -5,6 +5,6 @@ metadata:
   name: payments
   namespace: prod
 spec:
-  image: nginxinc/nginx-unprivileged:stable # answers on port 8080, as a WebApp does unless spec.port says otherwise
+  image: nginxinc/nginx-unprivileged:stable # listens on 8080, the default of spec.port
   replicas: 3 # leave this out where an autoscaler decides
   configRef: payments-config

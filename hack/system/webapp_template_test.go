@@ -1,0 +1,249 @@
+package system
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/diff"
+	"k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/yaml"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+)
+
+// randomPodSpec returns a valid pod spec in YAML, rich in values that the API server defaults or normalizes.
+func randomPodSpec(r *rand.Rand) string {
+	one := func(choices ...string) string { return choices[r.IntN(len(choices))] }
+	some := func(choices ...string) string {
+		r.Shuffle(len(choices), func(i, j int) { choices[i], choices[j] = choices[j], choices[i] })
+		return strings.Join(choices[:r.IntN(len(choices)+1)], ", ")
+	}
+	probe := func() string {
+		return "{" + one("httpGet: {port: 80}", "httpGet: {port: web, path: /up}", "grpc: {port: 81}", "tcpSocket: {port: 80}",
+			"exec: {command: [a]}") + ", " + some("periodSeconds: 3", "initialDelaySeconds: 0", "timeoutSeconds: 2") + "}"
+	}
+	container := func(head string) string {
+		return "{" + head + ", image: 'web:1', " + some(
+			"args: ["+some("a", "b", `""`)+"]",
+			"ports: ["+some("{containerPort: 53}", "{containerPort: 53, protocol: UDP}", "{name: web, containerPort: 80}")+"]",
+			"resources: {"+some("limits: {"+some("cpu: "+one("0.5", "1000m", "2"), "memory: "+one("0.5Gi", "1e9"))+"}",
+				"requests: {cpu: "+one("0.0001", "0", `"0.10"`)+"}")+"}",
+			"env: ["+some("{name: EMPTY}", "{name: A, "+one(`value: ""`, "value: a", "valueFrom: {fieldRef: {fieldPath: spec.nodeName}}",
+				"valueFrom: {resourceFieldRef: {resource: limits.cpu}}", "valueFrom: {secretKeyRef: {name: s, key: k}}")+"}")+"]",
+			"envFrom: ["+some("{secretRef: {name: s}}", "{configMapRef: {name: c, optional: true}}")+"]",
+			"securityContext: {"+some("runAsUser: 0", "privileged: false", "capabilities: {"+some("drop: [ALL]")+"}")+"}",
+			"volumeMounts: [{name: v, mountPath: "+one("/a", "/b")+", "+some("readOnly: false", "subPath: x")+"}]",
+			"lifecycle: {"+some("preStop: {"+one("httpGet: {port: 80}", "sleep: {seconds: 1}")+"}")+"}",
+			"readinessProbe: "+probe(), "livenessProbe: "+probe(), "imagePullPolicy: Always") + "}"
+	}
+	const downward = "downwardAPI: {items: [{path: p, fieldRef: {fieldPath: metadata.labels}}]}"
+	volume := one("emptyDir: {}", "emptyDir: {sizeLimit: 1024Mi}", "secret: {secretName: s}", "hostPath: {path: /}", downward,
+		"configMap: {name: c, optional: true}", "projected: {sources: [{serviceAccountToken: {path: t}}, {"+downward+"}]}",
+		"ephemeral: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1.5Gi}}}}}", "")
+	return "{containers: [" + container(one("name: a", "name: b")) + ", " + some(container("name: proxy")) + "], " +
+		"volumes: [{name: v, " + volume + "}], " + some(
+		"initContainers: ["+container("name: sidecar, restartPolicy: Always")+"]",
+		one("serviceAccountName: a", "serviceAccount: b"),
+		"securityContext: {"+some("fsGroup: 1", "seccompProfile: {type: RuntimeDefault}")+"}",
+		"nodeSelector: {"+some("a: b", "c: d")+"}",
+		"affinity: {"+some("podAntiAffinity: {}")+"}",
+		"topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: ScheduleAnyway, labelSelector: {}}]",
+		"tolerations: [{operator: Exists}]", "imagePullSecrets: [{name: s}]", "hostAliases: [{ip: 10.0.0.1, hostnames: [a]}]",
+		"terminationGracePeriodSeconds: 45", "automountServiceAccountToken: false", "dnsPolicy: Default") + "}"
+}
+
+// withoutEmptyStructs serializes a spec. Server-side apply drops a struct together with its last field, even if the
+// configuration still has it as {}. For these structs, that means the same.
+func withoutEmptyStructs(spec appsv1.DeploymentSpec) string {
+	data, _ := json.Marshal(spec)
+	text := strings.ReplaceAll(string(data), ",", "")
+	for _, name := range []string{"capabilities", "securityContext", "lifecycle", "affinity"} {
+		text = strings.ReplaceAll(text, `"`+name+`":{}`, "")
+	}
+	return text
+}
+
+func TestGeneratedTemplates(t *testing.T) { checkGeneratedTemplates(newWorld(t), 15) }
+
+// checkGeneratedTemplates gives each of count WebApps two random templates in turn. Each time its Deployment must equal
+// a new one with that template, and neither a reconcile nor a restart may write anything.
+func checkGeneratedTemplates(w *world, count int) {
+	random, deployments := rand.New(rand.NewPCG(1, 2)), w.kube.AppsV1().Deployments(w.ns)
+	for round := range 2 {
+		for n := range count {
+			name, pod := fmt.Sprint("web-", n), randomPodSpec(random)
+			if round == 0 {
+				_, err := w.apps.Create(w.Context(), &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Name: name},
+					Spec: v1alpha1.WebAppSpec{Image: "web:1"}}, metav1.CreateOptions{})
+				w.must(err)
+			}
+			patch, err := yaml.YAMLToJSON([]byte(`[{op: add, path: /spec, value: {ports: [{port: 80}], template: {spec: ` + pod + `}}}]`))
+			w.must(err)
+			app, err := w.apps.Patch(w.Context(), name, types.JSONPatchType, patch, metav1.PatchOptions{})
+			w.must(err)
+			w.eventually("a reconcile", func() string {
+				app, err = w.apps.Get(w.Context(), name, metav1.GetOptions{})
+				w.must(err)
+				return strings.TrimPrefix(fmt.Sprint(app.Generation-app.Status.ObservedGeneration), "0")
+			})
+			if ready := meta.FindStatusCondition(app.Status.Conditions, "Ready"); ready.Reason != "RollingOut" {
+				w.Errorf("%s: %s", name, ready.Message)
+				continue
+			}
+			got, err := deployments.Get(w.Context(), name, metav1.GetOptions{})
+			w.must(err)
+			want := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "new"}, Spec: got.Spec}
+			want.Spec.Template.Spec = app.Spec.Template.Spec
+			want, err = deployments.Create(w.Context(), want, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+			w.must(err)
+			if withoutEmptyStructs(want.Spec) != withoutEmptyStructs(got.Spec) {
+				w.Errorf("%s (-want +got): %s", name, diff.Diff(want.Spec, got.Spec))
+			}
+		}
+		w.written()
+		for n := range count {
+			w.queue.Add(cache.NewObjectName(w.ns, fmt.Sprint("web-", n)))
+		}
+		w.expectWrites("")
+		w.stop()
+		w.start()
+		w.expectWrites("")
+	}
+}
+
+func TestRejectedTemplateLeavesChildrenAlone(t *testing.T) {
+	w := newWorld(t)
+	w.create()
+	w.rollOut()
+	w.condition("Ready", "True Available")
+	w.written()
+	w.patch(`{"ports": [{"port": 80}],
+		"template": {"spec": {"containers": [{"name": "app", "volumeMounts": [{"name": "typo", "mountPath": "/a"}]}]}}}`)
+	if message := w.condition("Degraded", "True Invalid"); !strings.Contains(message, "volumeMounts[0].name") {
+		t.Error(message)
+	}
+	if got := strings.ReplaceAll(w.written(), "PATCH deployments/web 422", ""); strings.Contains(got, "PATCH") {
+		t.Errorf("written: %s", got)
+	}
+	if got := w.app().Status.ReadyReplicas; got != 2 {
+		t.Errorf("%d ready replicas, want 2", got)
+	}
+}
+
+func TestConfigMapOfTemplateRollsPods(t *testing.T) {
+	w := newWorld(t)
+	w.create()
+	w.patch(`{"template": {"spec": {"containers": [], "volumes": [{"name": "v", "configMap": {"name": "c", "optional": true}}]}}}`)
+	w.condition("Ready", "False RollingOut")
+	hash := func(d *appsv1.Deployment) string { return d.Spec.Template.Annotations["platform.tejo.dev/config-hash"] }
+	previous := ""
+	for _, value := range []string{"created", "changed"} {
+		w.must(w.control.Apply(t.Context(), fmt.Appendf(nil,
+			"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c, namespace: %s}\ndata: {a: %s}", w.ns, value)))
+		previous = hash(w.deployment("another hash", func(d *appsv1.Deployment) bool { return hash(d) != previous }))
+	}
+}
+
+// The Deployment is the one that the controller applied before spec.template existed.
+func TestUpgradeKeepsThePodTemplate(t *testing.T) {
+	w := newWorld(t)
+	w.stop()
+	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "settings"}, Data: map[string]string{"a": "1"}}
+	_, err := w.kube.CoreV1().ConfigMaps(w.ns).Create(t.Context(), settings, metav1.CreateOptions{})
+	w.must(err)
+	w.create(func(s *v1alpha1.WebAppSpec) { s.ConfigRef, s.Replicas = "settings", nil })
+	owner, err := json.Marshal(metav1.NewControllerRef(w.app(), v1alpha1.SchemeGroupVersion.WithKind("WebApp")))
+	w.must(err)
+	before, err := w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.ApplyPatchType, fmt.Appendf(nil, `
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: web
+  labels: &labels {platform.tejo.dev/webapp: web, app.kubernetes.io/name: web, app.kubernetes.io/managed-by: steadwatch}
+  ownerReferences: [%s]
+spec:
+  replicas: 4
+  selector: {matchLabels: {platform.tejo.dev/webapp: web}}
+  template:
+    metadata:
+      labels: *labels
+      annotations: {platform.tejo.dev/config-hash: settings/20a6247fd92cfd68428d84fed9139384}
+    spec:
+      containers:
+      - name: app
+        image: web:1
+        ports: [{name: http, containerPort: 8080, protocol: TCP}]
+        envFrom: [{configMapRef: {name: settings}}]`, owner), metav1.PatchOptions{FieldManager: "steadwatch-webapp"})
+	w.must(err)
+	w.start()
+	w.condition("Ready", "False RollingOut")
+	w.deployment("the same spec", func(d *appsv1.Deployment) bool { return equality.Semantic.DeepEqual(d.Spec, before.Spec) })
+}
+
+func TestEditedPortsAndLabelsAreReverted(t *testing.T) {
+	w := newWorld(t)
+	w.create()
+	w.condition("Ready", "False RollingOut")
+	want := w.deployment("created", image("web:1"))
+	for _, operation := range []string{
+		`{"op": "add", "path": "/spec/template/spec/containers/0/ports/0/containerPort", "value": 9090}`,
+		`{"op": "add", "path": "/spec/template/spec/containers/0/ports/0/protocol", "value": "UDP"}`,
+		`{"op": "remove", "path": "/metadata/labels"}`, // which takes it out of the cache
+	} {
+		_, err := w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.JSONPatchType, []byte("["+operation+"]"),
+			metav1.PatchOptions{})
+		w.must(err)
+		w.deployment("reverted", func(d *appsv1.Deployment) bool {
+			return equality.Semantic.DeepEqual(d.Spec, want.Spec) && len(d.Labels) == len(want.Labels)
+		})
+	}
+	services := w.kube.CoreV1().Services(w.ns)
+	_, err := services.Patch(t.Context(), "web", types.JSONPatchType,
+		[]byte(`[{"op": "add", "path": "/spec/ports/0/port", "value": 9090}]`), metav1.PatchOptions{})
+	w.must(err)
+	w.eventually("the Service's port to be reverted", func() string {
+		s, err := services.Get(t.Context(), "web", metav1.GetOptions{})
+		w.must(err)
+		return strings.TrimPrefix(fmt.Sprint(len(s.Spec.Ports), s.Spec.Ports[0].Port), "1 8080")
+	})
+}
+
+func TestFightOverAFieldSettles(t *testing.T) {
+	w := newWorld(t)
+	w.create()
+	w.condition("Ready", "False RollingOut")
+	scale := func() {
+		_, err := w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.MergePatchType,
+			[]byte(`{"spec": {"replicas": 7}}`), metav1.PatchOptions{FieldManager: "autoscaler"}, "scale")
+		w.must(err)
+	}
+	w.eventually("the status to name the other field manager", func() string {
+		scale()
+		message := meta.FindStatusCondition(w.app().Status.Conditions, "Degraded").Message
+		if strings.Contains(message, `field manager "autoscaler" keeps changing .spec.replicas`) {
+			return ""
+		}
+		return "message: " + message
+	})
+	start := time.Now()
+	w.written()
+	for ; time.Since(start) < 15*time.Second; time.Sleep(50 * time.Millisecond) {
+		scale()
+	}
+	writes := strings.Split(w.written(), ", ")
+	t.Logf("in %v: %q", time.Since(start), writes)
+	if len(writes) > int(time.Since(start).Seconds()) {
+		t.Error("more than one write per second, status updates included")
+	}
+	w.deployment("reverted after the fight", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 2 })
+}
