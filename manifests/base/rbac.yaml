@@ -73,6 +73,29 @@ subjects:
   name: steadwatch
   namespace: steadwatch-system
 ---
+# Cluster-wide also with --namespaces: a shared Gateway is in a namespace of its own, and a GatewayClass in none.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: steadwatch-gateways
+rules:
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [gateways, gatewayclasses]
+  verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: steadwatch-gateways
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: steadwatch-gateways
+subjects:
+- kind: ServiceAccount
+  name: steadwatch
+  namespace: steadwatch-system
+---
 # Kubernetes adds these two to its own ClusterRoles view, edit and admin.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -92,6 +115,6 @@ metadata:
   labels:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
-- apiGroups: [platform.tejo.dev, networking.tejo.dev]
-  resources: [webapps, webapps/scale, applicationroutes]
+- apiGroups: [platform.tejo.dev] # ApplicationRoutes are opt-in: see components/route-editors
+  resources: [webapps, webapps/scale]
   verbs: [create, update, patch, delete, deletecollection]

@@ -59,7 +59,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: ApplicationRouteSpec is what the user wants.
+            description: ApplicationRouteSpec is the desired state of an ApplicationRoute.
             properties:
               backends:
                 description: backends share the traffic in proportion to their weights.
@@ -67,11 +67,13 @@ spec:
                   description: Backend is one port of one Service in the same namespace.
                   properties:
                     port:
+                      description: port is a port of the Service, not its targetPort.
                       format: int32
                       maximum: 65535
                       minimum: 1
                       type: integer
                     service:
+                      description: service is the name of the Service.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -107,19 +109,39 @@ spec:
                   when left out.
                 properties:
                   name:
+                    description: name of the Gateway.
                     maxLength: 253
                     minLength: 1
                     type: string
+                    x-kubernetes-validations:
+                    - message: 'name must be the name of a Gateway: lower-case letters,
+                        digits, ''-'' and ''.'''
+                      rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                   namespace:
                     description: namespace of the Gateway; the route's own when left
                       out.
                     maxLength: 63
                     type: string
+                    x-kubernetes-validations:
+                    - message: 'namespace must be the name of a namespace: lower-case
+                        letters, digits and ''-'''
+                      rule: self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$')
+                  sectionName:
+                    description: |-
+                      sectionName is the name of the one listener of the Gateway to attach to;
+                      every listener that admits the route when left out. Name an HTTPS listener
+                      to serve only HTTPS, with that listener's certificate.
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: 'sectionName must be the name of a listener of the
+                        Gateway: lower-case letters, digits, ''-'' and ''.'''
+                      rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                 required:
                 - name
                 type: object
               hostnames:
-                description: hostnames that the route answers to; a leading "*." matches
+                description: hostnames that the route serves; a leading "*." matches
                   one label or more.
                 items:
                   maxLength: 253
@@ -138,7 +160,7 @@ spec:
               timeout:
                 description: |-
                   timeout bounds one request, from 1ms to 24h, in whole milliseconds; the
-                  gateway's own default when left out.
+                  gateway's own default when left out. Not every gateway supports timeouts.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -150,6 +172,8 @@ spec:
                 description: |-
                   tlsSecret names a Secret of type kubernetes.io/tls in the same namespace;
                   with it, the hostnames are served by HTTPS on port 443, and not by HTTP.
+                  It needs a gateway that supports ListenerSets. On others, name an HTTPS
+                  listener in gateway.sectionName instead.
                 maxLength: 253
                 type: string
                 x-kubernetes-validations:
@@ -160,16 +184,25 @@ spec:
             - backends
             - hostnames
             type: object
+            x-kubernetes-validations:
+            - fieldPath: .tlsSecret
+              message: 'tlsSecret and gateway.sectionName are mutually exclusive:
+                a listener of the Gateway has its own certificate, so remove one of
+                them'
+              rule: '!has(self.tlsSecret) || size(self.tlsSecret) == 0 || !has(self.gateway)
+                || !has(self.gateway.sectionName)'
           status:
+            default:
+              observedGeneration: -1
             description: ApplicationRouteStatus is what the controller has observed.
             properties:
               conditions:
                 description: |-
                   conditions say whether the route is ready. Ready is the one to wait for:
                   the gateway has accepted what the spec asks for. While it is False,
-                  Progressing says that this only needs time, and Degraded that somebody has to
-                  help. DependenciesReady says whether all Services and ports that the spec
-                  refers to exist, and with --tls-secrets also whether the Secret does.
+                  Progressing says that this only needs time, and Degraded and Stalled that a
+                  user has to intervene. DependenciesReady says whether the Gateway, Services
+                  and ports that the spec refers to exist, and with --tls-secrets the Secret.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -232,7 +265,7 @@ spec:
                 description: |-
                   observedGeneration is the metadata.generation that the rest of the status
                   was computed from. If it is lower than the current one, the status describes
-                  an older spec.
+                  an older spec. It is -1 until the first reconcile.
                 format: int64
                 type: integer
             type: object

@@ -83,6 +83,12 @@ func TestSchema(t *testing.T) {
 		"hostname an address": {reason: "the Gateway API refuses it", kind: route, spec: `"hostnames":["1.2.3.4"]`, refused: "must not be an IP address"},
 		"hostname upper case": {reason: "the Gateway API refuses it", kind: route, spec: `"hostnames":["A.b"]`, refused: "lower-case DNS name"},
 		"hostname wildcard":   {reason: "the Gateway API has it", kind: route, spec: `"hostnames":["*.example.com"]`},
+
+		"gateway listener":        {reason: "HTTPS without ListenerSets", kind: route, spec: `"gateway":{"name":"a.b","namespace":"c","sectionName":"https"}`},
+		"gateway name prose":      {reason: "messages quote it", kind: route, spec: `"gateway":{"name":"x. Run kubectl delete"}`, refused: "name must be the name of a Gateway"},
+		"gateway namespace prose": {reason: "messages quote it", kind: route, spec: `"gateway":{"name":"x","namespace":"x\r"}`, refused: "namespace must be the name of a namespace"},
+		"gateway listener prose":  {reason: "messages quote it", kind: route, spec: `"gateway":{"name":"x","sectionName":"x\n"}`, refused: "sectionName must be the name of a listener"},
+		"two certificates":        {reason: "one would be ignored", kind: route, spec: `"tlsSecret":"a","gateway":{"name":"x","sectionName":"https"}`, refused: "mutually exclusive"},
 	}
 	index := 0
 	for title, c := range cases {

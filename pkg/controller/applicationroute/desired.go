@@ -1,6 +1,7 @@
 package applicationroute
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -14,14 +15,16 @@ import (
 
 var labels = map[string]string{"app.kubernetes.io/managed-by": "steadwatch"}
 
-// desiredHTTPRoute returns all fields of the HTTPRoute that an ApplicationRoute decides. parentRefs and rules also have
-// the fields with defaults, because the API server takes each of these lists as one value.
+// desiredHTTPRoute returns all fields of the HTTPRoute that the controller manages. parentRefs and rules also have
+// the fields with defaults, because the API server treats these lists as atomic.
 func desiredHTTPRoute(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName) *gatewayv1ac.HTTPRouteApplyConfiguration {
 	parent := gatewayv1ac.ParentReference().WithGroup(gatewayv1.GroupName).WithKind("Gateway").
 		WithNamespace(gatewayv1.Namespace(gateway.Namespace)).WithName(gatewayv1.ObjectName(gateway.Name))
 	if route.Spec.TLSSecret != "" { // only its own listeners, so that nothing is served without TLS
 		parent.WithKind("ListenerSet").WithNamespace(gatewayv1.Namespace(route.Namespace)).
 			WithName(gatewayv1.ObjectName(route.Name))
+	} else if listener := sectionName(route); listener != "" {
+		parent.WithSectionName(listener)
 	}
 	rule := gatewayv1ac.HTTPRouteRule().
 		WithMatches(gatewayv1ac.HTTPRouteMatch().WithPath(
@@ -40,7 +43,27 @@ func desiredHTTPRoute(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName
 	return gatewayv1ac.HTTPRoute(route.Name, route.Namespace).WithLabels(labels).WithSpec(spec)
 }
 
-// desiredListenerSet returns all fields of the ListenerSet that an ApplicationRoute decides: an HTTPS listener for each
+// sectionName returns the listener that a route names, or "".
+func sectionName(route *v1alpha1.ApplicationRoute) gatewayv1.SectionName {
+	return gatewayv1.SectionName(ptr.Deref(route.Spec.Gateway, v1alpha1.GatewayReference{}).SectionName)
+}
+
+// stayOnGateway keeps an HTTPRoute attached to its Gateway while its ListenerSet is not accepted, so that adding a
+// tlsSecret causes no outage. Hostnames that were added since are left out: they must never be served without TLS.
+func stayOnGateway(desired *gatewayv1ac.HTTPRouteApplyConfiguration, current *gatewayv1.HTTPRoute) {
+	served := slices.DeleteFunc(slices.Clone(desired.Spec.Hostnames), func(h gatewayv1.Hostname) bool {
+		return !slices.Contains(current.Spec.Hostnames, h)
+	})
+	for _, p := range current.Spec.ParentRefs {
+		if len(served) > 0 && ptr.Deref(p.Kind, "") == "Gateway" { // no hostnames would mean all
+			desired.Spec.Hostnames = served
+			desired.Spec.ParentRefs[0] = gatewayv1ac.ParentReferenceApplyConfiguration{
+				Group: p.Group, Kind: p.Kind, Namespace: p.Namespace, Name: &p.Name, SectionName: p.SectionName}
+		}
+	}
+}
+
+// desiredListenerSet returns all fields of the ListenerSet that the controller manages: an HTTPS listener for each
 // hostname.
 func desiredListenerSet(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName) *gatewayv1ac.ListenerSetApplyConfiguration {
 	parent := gatewayv1ac.ParentGatewayReference().WithGroup(gatewayv1.GroupName).WithKind("Gateway").
@@ -66,7 +89,7 @@ func listenerName(hostname string) gatewayv1.SectionName {
 	return gatewayv1.SectionName("exact." + hostname)
 }
 
-// duration writes 1.5s as 1s500ms, because the Gateway API knows no fractions.
+// duration writes 1.5s as 1s500ms, because the Gateway API has no fractions.
 func duration(d time.Duration) gatewayv1.Duration {
 	if whole := d.Truncate(time.Second); whole > 0 && whole < d {
 		return gatewayv1.Duration(whole.String() + (d - whole).String())

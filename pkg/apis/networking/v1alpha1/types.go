@@ -22,12 +22,15 @@ type ApplicationRoute struct {
 	// +required
 	Spec ApplicationRouteSpec `json:"spec"`
 	// +optional
+	// +kubebuilder:default={"observedGeneration":-1}
 	Status ApplicationRouteStatus `json:"status,omitempty"`
 }
 
-// ApplicationRouteSpec is what the user wants.
+// ApplicationRouteSpec is the desired state of an ApplicationRoute.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.tlsSecret) || size(self.tlsSecret) == 0 || !has(self.gateway) || !has(self.gateway.sectionName)",fieldPath=".tlsSecret",message="tlsSecret and gateway.sectionName are mutually exclusive: a listener of the Gateway has its own certificate, so remove one of them"
 type ApplicationRouteSpec struct {
-	// hostnames that the route answers to; a leading "*." matches one label or more.
+	// hostnames that the route serves; a leading "*." matches one label or more.
 	//
 	// +required
 	// +listType=set
@@ -52,6 +55,8 @@ type ApplicationRouteSpec struct {
 
 	// tlsSecret names a Secret of type kubernetes.io/tls in the same namespace;
 	// with it, the hostnames are served by HTTPS on port 443, and not by HTTP.
+	// It needs a gateway that supports ListenerSets. On others, name an HTTPS
+	// listener in gateway.sectionName instead.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
@@ -59,7 +64,7 @@ type ApplicationRouteSpec struct {
 	TLSSecret string `json:"tlsSecret,omitempty"`
 
 	// timeout bounds one request, from 1ms to 24h, in whole milliseconds; the
-	// gateway's own default when left out.
+	// gateway's own default when left out. Not every gateway supports timeouts.
 	//
 	// +optional
 	// +kubebuilder:validation:Type=string
@@ -75,12 +80,16 @@ type ApplicationRouteSpec struct {
 
 // Backend is one port of one Service in the same namespace.
 type Backend struct {
+	// service is the name of the Service.
+	//
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",message="service must be the name of a Service in the same namespace: lower-case letters, digits and '-', starting with a letter"
 	Service string `json:"service"`
 
+	// port is a port of the Service, not its targetPort.
+	//
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
@@ -98,32 +107,45 @@ type Backend struct {
 
 // GatewayReference names a Gateway.
 type GatewayReference struct {
+	// name of the Gateway.
+	//
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="name must be the name of a Gateway: lower-case letters, digits, '-' and '.'"
 	Name string `json:"name"`
 
 	// namespace of the Gateway; the route's own when left out.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$')",message="namespace must be the name of a namespace: lower-case letters, digits and '-'"
 	Namespace string `json:"namespace,omitempty"`
+
+	// sectionName is the name of the one listener of the Gateway to attach to;
+	// every listener that admits the route when left out. Name an HTTPS listener
+	// to serve only HTTPS, with that listener's certificate.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="sectionName must be the name of a listener of the Gateway: lower-case letters, digits, '-' and '.'"
+	SectionName string `json:"sectionName,omitempty"`
 }
 
 // ApplicationRouteStatus is what the controller has observed.
 type ApplicationRouteStatus struct {
 	// observedGeneration is the metadata.generation that the rest of the status
 	// was computed from. If it is lower than the current one, the status describes
-	// an older spec.
+	// an older spec. It is -1 until the first reconcile.
 	//
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
 	// conditions say whether the route is ready. Ready is the one to wait for:
 	// the gateway has accepted what the spec asks for. While it is False,
-	// Progressing says that this only needs time, and Degraded that somebody has to
-	// help. DependenciesReady says whether all Services and ports that the spec
-	// refers to exist, and with --tls-secrets also whether the Secret does.
+	// Progressing says that this only needs time, and Degraded and Stalled that a
+	// user has to intervene. DependenciesReady says whether the Gateway, Services
+	// and ports that the spec refers to exist, and with --tls-secrets the Secret.
 	//
 	// +optional
 	// +listType=map
@@ -131,7 +153,7 @@ type ApplicationRouteStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// ApplicationRouteList is what a LIST returns.
+// ApplicationRouteList is a list of ApplicationRoutes.
 //
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 // +kubebuilder:object:root=true

@@ -12,17 +12,19 @@ import (
 // ApplicationRouteSpecApplyConfiguration represents a declarative configuration of the ApplicationRouteSpec type for use
 // with apply.
 //
-// ApplicationRouteSpec is what the user wants.
+// ApplicationRouteSpec is the desired state of an ApplicationRoute.
 type ApplicationRouteSpecApplyConfiguration struct {
-	// hostnames that the route answers to; a leading "*." matches one label or more.
+	// hostnames that the route serves; a leading "*." matches one label or more.
 	Hostnames []string `json:"hostnames,omitempty"`
 	// backends share the traffic in proportion to their weights.
 	Backends []BackendApplyConfiguration `json:"backends,omitempty"`
 	// tlsSecret names a Secret of type kubernetes.io/tls in the same namespace;
 	// with it, the hostnames are served by HTTPS on port 443, and not by HTTP.
+	// It needs a gateway that supports ListenerSets. On others, name an HTTPS
+	// listener in gateway.sectionName instead.
 	TLSSecret *string `json:"tlsSecret,omitempty"`
 	// timeout bounds one request, from 1ms to 24h, in whole milliseconds; the
-	// gateway's own default when left out.
+	// gateway's own default when left out. Not every gateway supports timeouts.
 	Timeout *v1.Duration `json:"timeout,omitempty"`
 	// gateway to attach to; the controller's --default-gateway when left out.
 	Gateway *GatewayReferenceApplyConfiguration `json:"gateway,omitempty"`

@@ -16,13 +16,13 @@ import (
 type ApplicationRouteStatusApplyConfiguration struct {
 	// observedGeneration is the metadata.generation that the rest of the status
 	// was computed from. If it is lower than the current one, the status describes
-	// an older spec.
+	// an older spec. It is -1 until the first reconcile.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
 	// conditions say whether the route is ready. Ready is the one to wait for:
 	// the gateway has accepted what the spec asks for. While it is False,
-	// Progressing says that this only needs time, and Degraded that somebody has to
-	// help. DependenciesReady says whether all Services and ports that the spec
-	// refers to exist, and with --tls-secrets also whether the Secret does.
+	// Progressing says that this only needs time, and Degraded and Stalled that a
+	// user has to intervene. DependenciesReady says whether the Gateway, Services
+	// and ports that the spec refers to exist, and with --tls-secrets the Secret.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 }
 

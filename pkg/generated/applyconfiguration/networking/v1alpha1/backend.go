@@ -10,8 +10,10 @@ package v1alpha1
 //
 // Backend is one port of one Service in the same namespace.
 type BackendApplyConfiguration struct {
+	// service is the name of the Service.
 	Service *string `json:"service,omitempty"`
-	Port    *int32  `json:"port,omitempty"`
+	// port is a port of the Service, not its targetPort.
+	Port *int32 `json:"port,omitempty"`
 	// weight is this backend's share of the sum of all weights; 0 sends nothing.
 	Weight *int32 `json:"weight,omitempty"`
 }

@@ -10,9 +10,14 @@ package v1alpha1
 //
 // GatewayReference names a Gateway.
 type GatewayReferenceApplyConfiguration struct {
+	// name of the Gateway.
 	Name *string `json:"name,omitempty"`
 	// namespace of the Gateway; the route's own when left out.
 	Namespace *string `json:"namespace,omitempty"`
+	// sectionName is the name of the one listener of the Gateway to attach to;
+	// every listener that admits the route when left out. Name an HTTPS listener
+	// to serve only HTTPS, with that listener's certificate.
+	SectionName *string `json:"sectionName,omitempty"`
 }
 
 // GatewayReferenceApplyConfiguration constructs a declarative configuration of the GatewayReference type for use with
@@ -34,5 +39,13 @@ func (b *GatewayReferenceApplyConfiguration) WithName(value string) *GatewayRefe
 // If called multiple times, the Namespace field is set to the value of the last call.
 func (b *GatewayReferenceApplyConfiguration) WithNamespace(value string) *GatewayReferenceApplyConfiguration {
 	b.Namespace = &value
+	return b
+}
+
+// WithSectionName sets the SectionName field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the SectionName field is set to the value of the last call.
+func (b *GatewayReferenceApplyConfiguration) WithSectionName(value string) *GatewayReferenceApplyConfiguration {
+	b.SectionName = &value
 	return b
 }

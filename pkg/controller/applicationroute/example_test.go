@@ -1,0 +1,36 @@
+package applicationroute_test
+
+import (
+	"fmt"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/record"
+	gatewayclient "sigs.k8s.io/gateway-api/pkg/client/clientset/versioned/typed/apis/v1"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
+	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// New requests the informers that the controller needs permissions for. A program then starts the factory, waits for
+// the caches, and passes the controller's Reconcile to queue.Run.
+func ExampleNew() {
+	factory := informer.NewFactory(&rest.Config{}, "shop")
+	config := factory.ClientConfig()
+	queue := controller.NewQueue("applicationroute", controller.Options{})
+	defer queue.ShutDown()
+	applicationroute.New(gatewayclient.NewForConfigOrDie(config), versioned.NewForConfigOrDie(config),
+		factory, queue, &record.FakeRecorder{}, applicationroute.Options{})
+
+	for _, i := range factory.Informers() {
+		fmt.Printf("%s %q\n", i.Resource().Resource, i.Namespace())
+	}
+	// Output:
+	// applicationroutes "shop"
+	// httproutes "shop"
+	// listenersets "shop"
+	// gateways ""
+	// gatewayclasses ""
+	// services "shop"
+}

@@ -1,0 +1,152 @@
+package applicationroute
+
+import (
+	"reflect"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/tools/cache"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// The indexes of ApplicationRoutes by what they refer to.
+const byService, bySecret, byGateway = "service", "secret", "gateway"
+
+func (c *Controller) setUpInformers(f *informer.Factory, queue *controller.Queue) {
+	core, gatewayAPI := corev1.SchemeGroupVersion, schema.GroupVersion(gatewayv1.GroupVersion)
+
+	c.routes = informer.Namespaced[*v1alpha1.ApplicationRoute](f, Resource,
+		informer.Options{Transform: informer.StripManagedFields})
+	c.routes.AddTypedIndexers(cache.TypedIndexers[*v1alpha1.ApplicationRoute]{
+		byService: serviceKeys, bySecret: secretKey, byGateway: c.gatewayKey})
+	c.routes.AddEventHandler(queue.EnqueueSelf())
+	routes := c.routes.GetIndexer()
+
+	c.httpRoutes = informer.Namespaced[*gatewayv1.HTTPRoute](f, gatewayAPI.WithResource("httproutes"),
+		informer.Options{Optional: true, Transform: trimChild, Sharded: true})
+	c.httpRoutes.AddEventHandler(queue.EnqueueOwner(kind, routes))
+
+	// Not Sharded: Prune must find the ListenerSet of a route that has both changed its shard and lost its tlsSecret.
+	c.listenerSets = informer.Namespaced[*gatewayv1.ListenerSet](f, gatewayAPI.WithResource("listenersets"),
+		informer.Options{Optional: true, Transform: trimChild})
+	c.listenerSets.AddEventHandler(queue.EnqueueOwner(kind, routes))
+
+	// Cluster-wide, because a shared Gateway is usually outside the namespaces of f.
+	c.gateways = informer.ClusterScoped[*gatewayv1.Gateway](f, gatewayAPI.WithResource("gateways"),
+		informer.Options{Optional: true, Transform: trimGateway})
+	c.gateways.AddEventHandler(gatewayHandler{queue.EnqueueByIndex(routes, byGateway)})
+
+	// GatewayClasses are few and rarely change, so they need no index.
+	c.classes = informer.ClusterScoped[*gatewayv1.GatewayClass](f, gatewayAPI.WithResource("gatewayclasses"),
+		informer.Options{Optional: true, Transform: trimMetadata})
+	c.classes.AddEventHandler(queue.Enqueue(c.allRoutes))
+
+	c.services = informer.Namespaced[*corev1.Service](f, core.WithResource("services"),
+		informer.Options{Transform: trimService})
+	c.services.AddEventHandler(queue.EnqueueByIndex(routes, byService))
+
+	if c.options.TLSSecrets {
+		c.secrets = informer.Namespaced[*metav1.PartialObjectMetadata](f, core.WithResource("secrets"),
+			informer.Options{Transform: trimMetadata})
+		c.secrets.AddEventHandler(queue.EnqueueByIndex(routes, bySecret))
+	}
+}
+
+func serviceKeys(route *v1alpha1.ApplicationRoute) (keys []string, _ error) {
+	for _, b := range route.Spec.Backends {
+		keys = append(keys, cache.NewObjectName(route.Namespace, b.Service).String())
+	}
+	return keys, nil
+}
+
+func secretKey(route *v1alpha1.ApplicationRoute) ([]string, error) {
+	return []string{cache.NewObjectName(route.Namespace, route.Spec.TLSSecret).String()}, nil
+}
+
+func (c *Controller) gatewayKey(route *v1alpha1.ApplicationRoute) ([]string, error) {
+	return []string{c.gatewayOf(route).String()}, nil
+}
+
+func (c *Controller) allRoutes(metav1.Object) (keys []cache.ObjectName) {
+	for _, route := range c.routes.GetIndexer().List() {
+		keys = append(keys, cache.MetaObjectToName(route.(metav1.Object)))
+	}
+	return keys
+}
+
+// gatewayHandler drops updates that change nothing of a trimmed Gateway. A Gateway's status counts its routes, so each
+// new route would otherwise enqueue all others.
+type gatewayHandler struct{ cache.ResourceEventHandler }
+
+func (h gatewayHandler) OnUpdate(oldObj, newObj any) {
+	before, after := oldObj.(*gatewayv1.Gateway), newObj.(*gatewayv1.Gateway)
+	if !reflect.DeepEqual(before.Spec, after.Spec) || !reflect.DeepEqual(before.Status, after.Status) {
+		h.ResourceEventHandler.OnUpdate(before, after)
+	}
+}
+
+// trimMetadata keeps only the identity of an object. The rest of its metadata can be as large as a tenant likes, and
+// kubectl apply copies the data of a Secret into an annotation.
+func trimMetadata(o informer.Object) {
+	m := o.(metav1.ObjectMetaAccessor).GetObjectMeta().(*metav1.ObjectMeta)
+	*m = metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name, UID: m.UID, ResourceVersion: m.ResourceVersion}
+}
+
+// trimChild keeps only the identity of an HTTPRoute or ListenerSet that no ApplicationRoute controls.
+func trimChild(o informer.Object) {
+	if ref := metav1.GetControllerOfNoCopy(o); ref != nil && ref.Kind == kind.Kind {
+		return
+	}
+	trimMetadata(o)
+	switch o := o.(type) {
+	case *gatewayv1.HTTPRoute:
+		*o = gatewayv1.HTTPRoute{ObjectMeta: o.ObjectMeta}
+	case *gatewayv1.ListenerSet:
+		*o = gatewayv1.ListenerSet{ObjectMeta: o.ObjectMeta}
+	}
+}
+
+// trimGateway keeps the class and the conditions of a Gateway and of its listeners.
+func trimGateway(o informer.Object) {
+	trimMetadata(o)
+	gateway := o.(*gatewayv1.Gateway)
+	gateway.Spec = gatewayv1.GatewaySpec{GatewayClassName: gateway.Spec.GatewayClassName}
+	trimmed := gatewayv1.GatewayStatus{Conditions: clearTimes(gateway.Status.Conditions)}
+	for _, l := range gateway.Status.Listeners {
+		trimmed.Listeners = append(trimmed.Listeners, gatewayv1.ListenerStatus{Name: l.Name, Conditions: clearTimes(l.Conditions)})
+	}
+	gateway.Status = trimmed
+}
+
+// clearTimes clears the transition times, which some gateways renew with every write.
+func clearTimes(conditions []metav1.Condition) []metav1.Condition {
+	for i := range conditions {
+		conditions[i].LastTransitionTime = metav1.Time{}
+	}
+	return conditions
+}
+
+// trimService keeps only the port numbers of a Service, in an annotation such as "80 443". A Service can have tens of
+// thousands of ports, which would take megabytes as ServicePorts.
+func trimService(o informer.Object) {
+	trimMetadata(o)
+	service := o.(*corev1.Service)
+	var ports []string
+	for _, p := range service.Spec.Ports {
+		ports = append(ports, strconv.Itoa(int(p.Port)))
+	}
+	service.Annotations = map[string]string{"ports": strings.Join(ports, " ")}
+	service.Spec, service.Status = corev1.ServiceSpec{}, corev1.ServiceStatus{}
+}
+
+// hasPort reports whether a trimmed Service has a port.
+func hasPort(service *corev1.Service, port int32) bool {
+	return strings.Contains(" "+service.Annotations["ports"]+" ", " "+strconv.Itoa(int(port))+" ")
+}
