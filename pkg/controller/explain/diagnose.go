@@ -1,0 +1,219 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// verdict classifies the state of an object.
+type verdict string
+
+const (
+	broken      verdict = "broken"      // the controller or its environment is at fault
+	blocked     verdict = "blocked"     // until a user intervenes
+	unknown     verdict = "unknown"     // to this process
+	retrying    verdict = "retrying"    // with backoff, after an error that may be transient
+	progressing verdict = "progressing" // the controller or Kubernetes is working on it
+	converged   verdict = "converged"   // nothing is left to do
+)
+
+// The stages of the pipeline, in order.
+const (
+	atLeader = "leader"
+	atWatch  = "watch"
+	atCache  = "cache"
+	atQueue  = "queue"
+	atWorker = "worker"
+	atStatus = "status"
+	atPods   = "pods"
+)
+
+// diagnosis is the verdict on an object, with its cause and advice.
+type diagnosis struct {
+	Key     string
+	Verdict verdict
+	Stage   string    // that the object has reached
+	Why     string    // may quote untrusted text
+	Do      string    // never taken from a message
+	Since   time.Time `json:",omitzero"`
+	Steps   []step    `json:",omitempty"` // only for a single object
+	version string    // of the cached object, if this is the result of queryLive
+}
+
+// sanitized returns d as it may be shown.
+func (d diagnosis) sanitized() diagnosis {
+	d.Why, d.Do = status.Sanitize(d.Why), status.Sanitize(d.Do)
+	return d
+}
+
+var defaultAdvice = map[verdict]string{
+	broken:      "See the controller's log.",
+	blocked:     "Fix the cause. The controller then continues by itself.",
+	retrying:    "The controller retries with backoff. If the error persists, fix its cause.",
+	progressing: "Give it time.",
+	converged:   "There is nothing to do.",
+}
+
+// diagnose decides the verdict on an object, for both the page and the terminal. o is nil if it is not cached.
+func (s *snapshot) diagnose(key cache.ObjectName, o metav1.Object) diagnosis {
+	d := s.firstProblem(key, o)
+	d.Key, d.Do = key.String(), cmp.Or(d.Do, defaultAdvice[d.Verdict])
+	return d
+}
+
+// firstProblem stops at the first stage with a problem, because later stages depend on it.
+func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object) diagnosis {
+	e, live := s.entries[key], s.live[key]
+	if live.version != versionOf(o) {
+		live = diagnosis{}
+	}
+	undecodable, _ := o.(*informer.UndecodableError)
+	switch caches := s.diagnoseCaches(key); {
+	case s.standby.Verdict != "":
+		return s.standby
+	case caches.Verdict != "":
+		return caches
+	case live.Stage == atCache:
+		return live
+	case o == nil:
+		return diagnosis{Verdict: unknown, Stage: atCache, Why: "there is no such object",
+			Do: "kubectl get " + s.resource + " --all-namespaces"}
+	case undecodable != nil && undecodable.DeletionTimestamp == nil:
+		return diagnosis{Verdict: blocked, Stage: atCache, Why: undecodable.Error(), Do: undecodable.Fix(s.resource),
+			Since: e.Last.FailingSince}
+	case e.State == controller.Processing && time.Now().After(e.Due):
+		return diagnosis{Verdict: broken, Stage: atWorker, Why: "its reconcile ignores the deadline: " + e.Describe(),
+			Do: "Save /debug/pprof/goroutine?debug=2, which shows where it hangs, and restart the controller.", Since: e.Since}
+	case e.Last.ConsecutiveFailures > 0:
+		return diagnoseError(e.Last, status.Conditions(o))
+	}
+	d := diagnoseStatus(e, o)
+	if d.Verdict != converged && live.Stage == atPods { // the underlying cause
+		live.Verdict = cmp.Or(live.Verdict, d.Verdict)
+		return live
+	}
+	return d
+}
+
+// affects reports whether objects of a namespace may depend on a cache. Cluster-scoped objects may depend on all.
+func affects(w informer.Status, namespace string) bool {
+	return namespace == "" || w.Namespace == "" || w.Namespace == namespace
+}
+
+// requestURL matches the prefix of net/http's errors, which is long and differs for each request.
+var requestURL = regexp.MustCompile(`^Get "\S+": `)
+
+// diagnoseCaches returns the problem of the informers that an object depends on, if any.
+func (s *snapshot) diagnoseCaches(key cache.ObjectName) diagnosis {
+	watched := false
+	for _, w := range s.watches {
+		switch {
+		case !affects(w, key.Namespace):
+		case w.Error != "":
+			return diagnosis{Verdict: broken, Stage: atWatch,
+				Why: "the cache of " + w.Resource + " is stale: " + requestURL.ReplaceAllString(w.Error, ""),
+				Do:  "Fix the connection or the permission. The controller then continues by itself."}
+		case w.Resource == s.resource && w.Failed[key] != "":
+			return diagnosis{Verdict: broken, Stage: atCache, Why: "its changes may not be enqueued: " + w.Failed[key]}
+		case w.Resource == s.resource:
+			watched = true
+		}
+	}
+	if !watched {
+		return diagnosis{Verdict: unknown, Stage: atWatch, Why: "this controller does not watch namespace " + key.Namespace,
+			Do: "Ask the controller of that namespace."}
+	}
+	return diagnosis{}
+}
+
+// diagnoseError is for an object whose last reconcile has failed.
+func diagnoseError(last controller.Outcome, conditions []metav1.Condition) diagnosis {
+	d := diagnosis{Verdict: retrying, Stage: atWorker, Why: last.Reason, Since: last.FailingSince}
+	switch {
+	case last.Result == controller.ResultPanic, last.Result == controller.ResultTimeout:
+		d.Verdict = broken
+		d.Why, _, _ = strings.Cut(d.Why, "\n") // the stack is in the log
+	case last.Result == controller.ResultTerminal:
+		d.Verdict, d.Do = blocked, "The error is terminal and is not retried. Change the object to reconcile it again."
+	case last.Result == controller.ResultBlocked, anyTrue(conditions, "Degraded", "Stalled"):
+		d.Verdict = blocked
+	}
+	return d
+}
+
+// diagnoseStatus is for an object whose last reconcile has not failed.
+func diagnoseStatus(e controller.Entry, o metav1.Object) diagnosis {
+	conditions := status.Conditions(o)
+	ready := readyCondition(conditions)
+	d := diagnosis{Verdict: blocked, Stage: atStatus, Since: ready.LastTransitionTime.Time,
+		Why: cmp.Or(ready.Message, ready.Reason, "Ready is "+string(ready.Status))}
+
+	active := e.State == controller.Queued || e.State == controller.Processing || e.Last.Reason != ""
+	outdated := ready.ObservedGeneration != 0 && ready.ObservedGeneration < o.GetGeneration() // some never set it
+	switch deleted := o.GetDeletionTimestamp(); {
+	case deleted != nil && !active && len(o.GetFinalizers()) > 0:
+		d.Why, d.Since = "deleted, but held by the finalizer "+strings.Join(o.GetFinalizers(), ", "), deleted.Time
+		d.Do = "The controller that set it has to remove it. Find out why it does not."
+	case outdated, ready.Type == "" && active:
+		d.Verdict, d.Stage = progressing, atQueue
+		d.Why = cmp.Or(e.Last.Reason, "the controller has not reported on the latest version yet")
+	case ready.Type == "":
+		d.Verdict, d.Why = converged, "the controller has nothing left to do"
+	case ready.Status == metav1.ConditionTrue:
+		d.Verdict = converged
+	case anyTrue(conditions, "Degraded", "Stalled"):
+	case ready.Status == metav1.ConditionUnknown, anyTrue(conditions, "Progressing", "Reconciling"):
+		d.Verdict = progressing
+	}
+	return d
+}
+
+func anyTrue(conditions []metav1.Condition, types ...string) bool {
+	return slices.ContainsFunc(types, func(t string) bool { return meta.IsStatusConditionTrue(conditions, t) })
+}
+
+// readyCondition returns the Ready condition, or the zero value.
+func readyCondition(conditions []metav1.Condition) metav1.Condition {
+	return ptr.Deref(meta.FindStatusCondition(conditions, "Ready"), metav1.Condition{})
+}
+
+// diagnosePod says why a pod is not ready. There is no Verdict if time may help.
+func diagnosePod(p *corev1.Pod) diagnosis {
+	d := diagnosis{Stage: atPods, Since: p.CreationTimestamp.Time,
+		Do: fmt.Sprintf("kubectl describe pod %s -n %s", p.Name, p.Namespace)}
+	for _, c := range p.Status.Conditions {
+		switch {
+		case c.Status != corev1.ConditionFalse:
+		case c.Type == corev1.PodScheduled:
+			d.Verdict, d.Why = blocked, fmt.Sprintf("pod %s: %s", p.Name, c.Message)
+		case c.Type == corev1.PodReady && p.Status.Phase == corev1.PodRunning:
+			d.Why = strings.TrimSuffix(fmt.Sprintf("pod %s runs, but is not ready: %s", p.Name, c.Message), ": ")
+		}
+	}
+	for _, c := range append(p.Status.InitContainerStatuses, p.Status.ContainerStatuses...) {
+		waiting, last := c.State.Waiting, c.LastTerminationState.Terminated
+		if waiting == nil || waiting.Reason == "ContainerCreating" || waiting.Reason == "PodInitializing" {
+			continue
+		}
+		d.Verdict, d.Why = blocked, fmt.Sprintf("pod %s: %s: %s", p.Name, waiting.Reason, waiting.Message)
+		if last != nil {
+			d.Why += fmt.Sprintf(" (%s, exit code %d)", last.Reason, last.ExitCode)
+			d.Do = fmt.Sprintf("kubectl logs %s -n %s -c %s --previous", p.Name, p.Namespace, c.Name)
+		}
+	}
+	return d
+}

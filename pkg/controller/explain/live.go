@@ -1,0 +1,139 @@
+package explain
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/resourceversion"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// remember stores the result of queryLive, and drops those of objects that have since changed or left the cache.
+func (v *controllerView) remember(key cache.ObjectName, d diagnosis) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.live[key] = d
+	maps.DeleteFunc(v.live, func(key cache.ObjectName, d diagnosis) bool {
+		return d.Why == "" || d.version == "" || d.version != versionOf(v.object(key))
+	})
+}
+
+// queryLive asks the API server what the process cannot know: whether an object is outside its selectors, whether the
+// cache has missed a change, and why pods are not ready. The diagnosis is zero if none of that applies.
+func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (diagnosis, error) {
+	primary := v.primary(key.Namespace)
+	if primary == nil {
+		return diagnosis{}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	live, err := v.dynamic.Resource(v.Resource).Namespace(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return v.awaitVersion(ctx, key, ""), nil
+	} else if err != nil {
+		return diagnosis{}, err
+	}
+
+	options := primary.Options()
+	excluded := v.object(key) == nil && (options.FieldSelector != "" || options.ShardSelector != nil)
+	requirements, _ := labels.ParseToRequirements(options.LabelSelector) // the informer has validated it
+	for _, r := range requirements {
+		matches := r.Matches(labels.Set(live.GetLabels()))
+		if !matches && r.Key() == informer.ShardLabel {
+			return v.queryShard(ctx, live.GetLabels()[informer.ShardLabel])
+		}
+		excluded = excluded || !matches
+	}
+	if excluded {
+		return diagnosis{Verdict: unknown, Stage: atCache, Why: "it exists, but this controller selects only some objects",
+			Do: "Compare the object with the controller's selectors."}, nil
+	}
+	if d := v.awaitVersion(ctx, key, live.GetResourceVersion()); d.Verdict != "" {
+		return d, nil
+	}
+	if d := diagnoseStatus(controller.Entry{}, live); d.Stage != atStatus || d.Verdict == converged {
+		return diagnosis{}, nil
+	}
+	return v.queryPods(ctx, live)
+}
+
+// queryShard explains an object of another shard. The diagnosis is valid even if that shard's Lease cannot be read.
+func (v *controllerView) queryShard(ctx context.Context, shard string) (diagnosis, error) {
+	d := diagnosis{Verdict: unknown, Stage: atCache, Why: fmt.Sprintf("it belongs to shard %q", shard),
+		Do: "Ask the leader of that shard. If there is none, start the shard or change the label " + informer.ShardLabel + "."}
+	if shard == "" {
+		d.Why = "it belongs to the default shard"
+	}
+	if v.ShardLease == nil || v.leader == nil {
+		return d, nil
+	}
+	key := v.ShardLease(shard)
+	lease, err := v.kube.CoordinationV1().Leases(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
+	if err == nil {
+		record := resourcelock.LeaseSpecToLeaderElectionRecord(&lease.Spec)
+		if record.HolderIdentity != "" && time.Since(record.RenewTime.Time).Seconds() < float64(record.LeaseDurationSeconds) {
+			d.Why, d.Do = d.Why+", whose leader is "+record.HolderIdentity, "Ask the leader of that shard."
+			return d, nil
+		}
+	} else if !apierrors.IsNotFound(err) {
+		return d, err
+	}
+	d.Verdict, d.Why = blocked, d.Why+", which is not running"
+	d.Do = "Start that shard, or change the label " + informer.ShardLabel + "."
+	return d, nil
+}
+
+// awaitVersion waits until the cache has at least that resourceVersion of an object, where "" means deleted. If that
+// takes too long, it starts a consistency check and returns a diagnosis.
+func (v *controllerView) awaitVersion(ctx context.Context, key cache.ObjectName, version string) diagnosis {
+	caughtUp := func(context.Context) (bool, error) {
+		cached := versionOf(v.object(key))
+		order, err := resourceversion.CompareResourceVersion(cached, version) // fails if one is ""
+		return cached == version || err == nil && order > 0, nil
+	}
+	if wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, 2*time.Second, true, caughtUp) == nil {
+		return diagnosis{}
+	}
+	for _, i := range v.Informers {
+		i.CheckConsistency()
+	}
+	return diagnosis{Verdict: broken, Stage: atCache, Why: "the cache is stale: it has missed the latest change",
+		Do: "A consistency check has started and will cause a relist. Ask again in a minute."}
+}
+
+func versionOf(o metav1.Object) string {
+	if o == nil {
+		return ""
+	}
+	return o.GetResourceVersion()
+}
+
+// queryPods finds a pod that is not ready, if possible one that time will not help.
+func (v *controllerView) queryPods(ctx context.Context, live *unstructured.Unstructured) (found diagnosis, _ error) {
+	selector, _, _ := unstructured.NestedString(live.Object, "status", "selector")
+	if selector == "" {
+		return diagnosis{}, nil
+	}
+	options := metav1.ListOptions{LabelSelector: selector, Limit: 500}
+	pods, err := v.kube.CoreV1().Pods(live.GetNamespace()).List(ctx, options)
+	if err != nil {
+		return diagnosis{}, err
+	}
+	for _, p := range pods.Items {
+		if d := diagnosePod(&p); d.Why != "" && found.Verdict == "" {
+			found = d
+		}
+	}
+	return found, nil
+}
