@@ -5,14 +5,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
 const alertsFile = "../../manifests/monitoring/prometheusrule.yaml"
 
-// TestAlerts has promtool try the alerts, and finds a runbook for each.
-func TestAlerts(t *testing.T) {
+// testRules has promtool check the alerts and run test cases on them.
+func testRules(t *testing.T, cases string) {
 	promtool, err := exec.LookPath("promtool")
 	if err != nil && os.Getenv("CI") != "true" {
 		t.Skip(err)
@@ -29,7 +30,7 @@ func TestAlerts(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	for name, content := range map[string]string{"rules.yaml": string(rules), "cases.yaml": read(t, "testdata/alerts.yaml")} {
+	for name, content := range map[string]string{"rules.yaml": string(rules), "cases.yaml": cases} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -41,7 +42,12 @@ func TestAlerts(t *testing.T) {
 			t.Errorf("%v: %s", err, out)
 		}
 	}
+}
 
+func TestAlerts(t *testing.T) { testRules(t, read(t, "testdata/alerts.yaml")) }
+
+func TestEachAlertHasARunbook(t *testing.T) {
+	text := read(t, alertsFile)
 	runbooks := regexp.MustCompile(`runbook_url: .*/main/(.*)`).FindAllStringSubmatch(text, -1)
 	if alerts := strings.Count(text, "- alert: "); alerts != len(runbooks) {
 		t.Errorf("%d alerts have %d runbooks", alerts, len(runbooks))
@@ -51,9 +57,12 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// metricsInAlerts returns the names of the metrics that the alerts ask for.
+// metricsInAlerts returns the names of the metrics that the alerts use, except those that exist only for some objects.
 func metricsInAlerts(t *testing.T) []string {
-	return regexp.MustCompile(`\b(steadwatch|workqueue|leader_election)_\w+`).FindAllString(read(t, alertsFile), -1)
+	names := regexp.MustCompile(`\b(steadwatch|workqueue|leader_election)_\w+`).FindAllString(read(t, alertsFile), -1)
+	return slices.DeleteFunc(names, func(name string) bool {
+		return name == "steadwatch_shard_objects" || name == "steadwatch_objects_not_ready"
+	})
 }
 
 func read(t *testing.T, file string) string {

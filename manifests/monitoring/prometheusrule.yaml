@@ -1,8 +1,8 @@
 # A Prometheus without prometheus-operator takes the spec alone as a rule file:
 #   sed '1,/^spec:/d; s/^  //' manifests/monitoring/prometheusrule.yaml > steadwatch-rules.yaml
 #
-# critical is worth waking somebody for, warning can wait until the morning. All but the first are about the replica that
-# leads: the other one works on nothing.
+# The rules cover every controller that runs on pkg/controller/manager, so install them once for each Prometheus.
+# critical is worth a page, warning can wait until the morning, and info is for the tenant in the label namespace.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -11,65 +11,147 @@ spec:
   groups:
   - name: steadwatch
     rules:
+    # The cases: replicas run; they have vanished within a day; a shard with objects has; nothing is scraped at all.
     - alert: SteadwatchNoLeader
-      expr: absent(leader_election_master_status{name="steadwatch"} == 1)
+      expr: |
+        (
+          max by (namespace, name, shard) (leader_election_master_status and on (job, instance) steadwatch_build_info)
+          or max by (namespace, name, shard) (
+            0 * last_over_time(leader_election_master_status{shard=""}[1d])
+            and on (job, instance) last_over_time(steadwatch_build_info[1d]))
+          or max by (namespace, name, shard) (
+            0 * last_over_time(leader_election_master_status{shard!=""}[1d])
+            and on (namespace, shard) label_replace(steadwatch_shard_objects > 0, "shard", "$1", "object_shard", "(.*)"))
+        ) == 0
+        or absent_over_time(steadwatch_build_info[1d])
       for: 5m
       labels:
         severity: critical
+        audience: platform
       annotations:
-        summary: Nothing is reconciled. For 5 minutes no replica of Steadwatch has led, or none can be scraped.
+        summary: "{{ or $labels.name `Steadwatch` }} has no leader{{ with $labels.shard }} for shard {{ . }}{{ end }}, or none can be scraped."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/no-leader.md
 
     - alert: SteadwatchWatchesDead
       expr: |
         time() - steadwatch_canary_last_observed_timestamp_seconds > 300
-        and on (instance) leader_election_master_status{name="steadwatch"} == 1
+        and on (job, instance) leader_election_master_status == 1
       for: 10m
       labels:
         severity: critical
+        audience: platform
       annotations:
-        summary: No watch has reported a write by Steadwatch for 15 minutes. Other controllers may miss changes too.
+        summary: "{{ $labels.job }}: no watch has delivered the canary for 15 minutes. Other controllers may miss changes too."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/watches-dead.md
 
-    - alert: SteadwatchInformerFailing
+    # A resource is stale wherever it is watched. One alert covers all such resources.
+    - alert: SteadwatchInformerStale
       expr: |
-        steadwatch_informer_stale == 1
-        and on (instance) leader_election_master_status{name="steadwatch"} == 1
+        count by (namespace, job, watched_namespace) (
+          steadwatch_informer_stale == 1
+          unless on (job, instance, resource) steadwatch_informer_stale == 0
+          and on (job, instance) leader_election_master_status == 1)
       for: 10m
       labels:
         severity: critical
+        audience: platform
       annotations:
-        summary: Steadwatch has not been able to list or watch {{ $labels.resource }} for 10 minutes.
-        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-failing.md
+        summary: "{{ $labels.job }}: {{ $value }} caches{{ with $labels.watched_namespace }} of namespace {{ . }}{{ end }} have been stale for 10 minutes."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
 
-    - alert: SteadwatchObjectsFailing
+    # The same resources work in other namespaces.
+    - alert: SteadwatchNamespaceStale
       expr: |
-        steadwatch_failing_objects
-        and on (instance, controller) steadwatch_failing_longest_seconds > 1800
-        and on (instance) leader_election_master_status{name="steadwatch"} == 1
+        count by (namespace, job, watched_namespace) (
+          steadwatch_informer_stale == 1
+          and on (job, instance, resource) steadwatch_informer_stale == 0
+          and on (job, instance) leader_election_master_status == 1)
+      for: 10m
       labels:
         severity: warning
+        audience: platform
       annotations:
-        summary: "{{ $labels.controller }}: {{ $value }} objects cannot be reconciled, one of them for over 30 minutes."
+        summary: "{{ $labels.job }}: namespace {{ $labels.watched_namespace }} cannot be listed or watched. Check that it and its RoleBinding exist."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
+
+    # Not critical, because a typo in a label is enough. Every process exports failing_objects for each controller.
+    - alert: SteadwatchShardNotRunning
+      expr: |
+        max by (namespace, controller, object_shard) (steadwatch_shard_objects{object_shard!=""}) > 0
+        unless on (namespace, controller, object_shard)
+          label_replace(steadwatch_failing_objects, "object_shard", "$1", "shard", "(.*)")
+      for: 15m
+      labels:
+        severity: warning
+        audience: platform
+      annotations:
+        summary: "{{ $labels.controller }}: {{ $value }} objects belong to shard {{ $labels.object_shard }}, which is not running."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/shard-not-running.md
+
+    # Objects whose status blames the object itself are left to SteadwatchObjectsNotReady.
+    - alert: SteadwatchObjectsFailing
+      expr: |
+        steadwatch_failing_objects > 0
+        unless steadwatch_failing_objects <= sum without (kind, object_namespace, reason) (steadwatch_objects_not_ready{
+          reason=~"AlreadyExists|BadRequest|FieldManagerConflict|Forbidden|Invalid|TerminalError|Undecodable"})
+        and on (job, instance, controller)
+          rate(steadwatch_reconcile_duration_seconds_count{result=~"error|conflict|timeout|panic"}[20m]) > 0
+      for: 30m
+      labels:
+        severity: warning
+        audience: platform
+      annotations:
+        summary: "{{ $labels.controller }}: reconciles have been failing for 30 minutes, now of {{ $value }} objects."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-failing.md
+
+    - alert: SteadwatchHandlerFailing
+      expr: |
+        steadwatch_informer_failed_objects > 0
+        and on (job, instance) leader_election_master_status == 1
+      for: 10m
+      labels:
+        severity: warning
+        audience: platform
+      annotations:
+        summary: "{{ $labels.job }}: an index function or event handler has failed for {{ $value }} {{ $labels.resource }}."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-failing.md
 
     - alert: SteadwatchQueueBacklog
       expr: |
         workqueue_depth > 100
-        and on (instance) leader_election_master_status{name="steadwatch"} == 1
+        and on (job, instance) steadwatch_build_info
+        and on (job, instance) leader_election_master_status == 1
       for: 15m
       labels:
         severity: warning
+        audience: platform
       annotations:
-        summary: "{{ $labels.name }}: over 100 objects have been waiting for a worker for 15 minutes."
+        summary: "{{ $labels.name }}: over 100 keys have been queued for 15 minutes."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/queue-backlog.md
 
-    - alert: SteadwatchReconcileStuck # longer than --reconcile-timeout lets any take
+    # The threshold must exceed --reconcile-timeout.
+    - alert: SteadwatchReconcileStuck
       expr: |
         workqueue_longest_running_processor_seconds > 1200
-        and on (instance) leader_election_master_status{name="steadwatch"} == 1
+        and on (job, instance) steadwatch_build_info
       labels:
         severity: warning
+        audience: platform
       annotations:
         summary: "{{ $labels.name }}: a reconcile has run for over 20 minutes, and its object is stuck until the leader restarts."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/reconcile-stuck.md
+
+    # namespace becomes the tenant's, which is what Alertmanager routes by. The range bridges a change of leader.
+    - alert: SteadwatchObjectsNotReady
+      expr: |
+        label_replace(
+          sum by (kind, object_namespace, reason) (
+            max by (kind, object_namespace, reason, shard) (last_over_time(steadwatch_objects_not_ready[2m]))),
+          "namespace", "$1", "object_namespace", "(.*)")
+      for: 30m
+      labels:
+        severity: info
+        audience: tenant
+      annotations:
+        summary: "{{ $value }} {{ $labels.kind }} objects{{ with $labels.namespace }} in namespace {{ . }}{{ end }} are not Ready: {{ $labels.reason }}."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-not-ready.md

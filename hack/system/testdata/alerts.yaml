@@ -1,71 +1,194 @@
+# Each case lists every alert that has fired within 50 minutes.
 rule_files: [rules.yaml]
 tests:
-# a starts, works on a long queue and leads until b takes over after 20 minutes. Nobody is told of any of it.
-- interval: 1m
+- name: a start with a long queue, and a failover
+  interval: 1m
   input_series:
-  - series: leader_election_master_status{name="steadwatch", instance="a"}
-    values: 0x1 1x18 _x60
-  - series: leader_election_master_status{name="steadwatch", instance="b"}
-    values: 0x21 1x60
-  - series: steadwatch_canary_last_observed_timestamp_seconds{instance="a"}
-    values: 0x2 120+60x17 _x60
-  - series: steadwatch_canary_last_observed_timestamp_seconds{instance="b"}
-    values: 0x22 1380+60x60
-  - series: steadwatch_informer_stale{instance="a", resource="services"}
-    values: 1x2 0x17 _x60
-  - series: workqueue_depth{instance="a", name="webapp"}
-    values: 0 5000-500x9 0x9 _x60
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x20 stale}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 0x1 1x18 stale}
+  - {series: 'steadwatch_build_info{instance="b"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="b", name="backup"}', values: 0x21 1x60}
+  - {series: 'steadwatch_canary_last_observed_timestamp_seconds{instance="a"}', values: 0x2 120+60x17 stale}
+  - {series: 'steadwatch_canary_last_observed_timestamp_seconds{instance="b"}', values: 0x22 1380+60x60}
+  - {series: 'steadwatch_informer_stale{instance="a", resource="pods"}', values: 1x2 0x17 stale}
+  - {series: 'workqueue_depth{instance="a", name="snapshot"}', values: 0 5000-500x9 0x9 stale}
   promql_expr_test:
-  - expr: count_over_time(ALERTS{alertstate="firing"}[90m])
-    eval_time: 80m
+  - expr: &fired |
+      count by (alertname, severity, namespace, name, shard, object_shard, watched_namespace) (
+        count_over_time(ALERTS{alertstate="firing"}[1h]))
+    eval_time: 50m
+    exp_samples: []
 
-- interval: 1m
+- name: components that are not built on the manager
+  interval: 1m
   input_series:
-  - series: leader_election_master_status{name="steadwatch", instance="a"}
-    values: 0x10
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="k", name="kube-scheduler"}', values: 0x60}
+  - {series: 'leader_election_master_status{instance="m", name="kube-controller-manager"}', values: 1x60}
+  - {series: 'workqueue_depth{instance="m"}', values: 500x60}
+  - {series: 'workqueue_longest_running_processor_seconds{instance="m"}', values: 9000x60}
   promql_expr_test:
-  - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
-    eval_time: 10m
+  - expr: *fired
+    eval_time: 50m
+    exp_samples: []
+
+- name: nothing is scraped
+  interval: 1m
+  input_series:
+  - {series: 'up', values: 1x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
     exp_samples:
     - {labels: '{alertname="SteadwatchNoLeader", severity="critical"}', value: 1}
 
-# All that can happen to a leader. The other replica says the same, and nobody asks it.
-- interval: 1m
+- name: of three managers, one has no leader and one has vanished
+  interval: 1m
   input_series:
-  - series: leader_election_master_status{name="steadwatch", instance="a"}
-    values: 1x60
-  - series: leader_election_master_status{name="steadwatch", instance="b"}
-    values: 0x60
-  - series: steadwatch_canary_last_observed_timestamp_seconds{instance="a"}
-    values: 0x60
-  - series: steadwatch_canary_last_observed_timestamp_seconds{instance="b"}
-    values: 0x60
-  - series: steadwatch_informer_stale{instance="a", resource="services"}
-    values: 1x60
-  - series: steadwatch_informer_stale{instance="b", resource="services"}
-    values: 1x60
-  - series: steadwatch_failing_objects{instance="a", controller="webapp"}
-    values: 3x60
-  - series: steadwatch_failing_longest_seconds{instance="a", controller="webapp"}
-    values: 0+60x60
-  - series: workqueue_depth{instance="a", name="webapp"}
-    values: 200x60
-  - series: workqueue_longest_running_processor_seconds{instance="a", name="webapp"}
-    values: 0+60x60
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_build_info{instance="b"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="b", name="dns"}', values: 0x60}
+  - {series: 'steadwatch_build_info{instance="c"}', values: 1x10 stale}
+  - {series: 'leader_election_master_status{instance="c", name="mail"}', values: 1x10 stale}
   promql_expr_test:
-  - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
-    eval_time: 40m
+  - expr: *fired
+    eval_time: 50m
     exp_samples:
-    - {labels: '{alertname="SteadwatchInformerFailing", instance="a"}', value: 1}
-    - {labels: '{alertname="SteadwatchObjectsFailing", instance="a"}', value: 1}
-    - {labels: '{alertname="SteadwatchQueueBacklog", instance="a"}', value: 1}
-    - {labels: '{alertname="SteadwatchReconcileStuck", instance="a"}', value: 1}
-    - {labels: '{alertname="SteadwatchWatchesDead", instance="a"}', value: 1}
+    - {labels: '{alertname="SteadwatchNoLeader", severity="critical", name="dns"}', value: 1}
+    - {labels: '{alertname="SteadwatchNoLeader", severity="critical", name="mail"}', value: 1}
+
+- name: shards that run, have no leader, have vanished, were retired, and never existed
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_shard_objects{instance="a", controller="snapshot", object_shard=""}', values: 5x60}
+  - {series: 'steadwatch_build_info{instance="b", shard="ok"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="b", name="backup", shard="ok"}', values: 1x60}
+  - {series: 'steadwatch_failing_objects{instance="b", controller="snapshot", shard="ok"}', values: 0x60}
+  - {series: 'steadwatch_shard_objects{instance="a", controller="snapshot", object_shard="ok"}', values: 5x60}
+  - {series: 'steadwatch_build_info{instance="c", shard="standby"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="c", name="backup", shard="standby"}', values: 0x60}
+  - {series: 'steadwatch_build_info{instance="d", shard="lost"}', values: 1x10 stale}
+  - {series: 'leader_election_master_status{instance="d", name="backup", shard="lost"}', values: 1x10 stale}
+  - {series: 'steadwatch_shard_objects{instance="a", controller="snapshot", object_shard="lost"}', values: 5x60}
+  - {series: 'steadwatch_build_info{instance="e", shard="retired"}', values: 1x10 stale}
+  - {series: 'leader_election_master_status{instance="e", name="backup", shard="retired"}', values: 1x10 stale}
+  - {series: 'steadwatch_shard_objects{instance="a", controller="snapshot", object_shard="typo"}', values: 5x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchNoLeader", severity="critical", name="backup", shard="standby"}', value: 1}
+    - {labels: '{alertname="SteadwatchNoLeader", severity="critical", name="backup", shard="lost"}', value: 1}
+    - {labels: '{alertname="SteadwatchShardNotRunning", severity="warning", object_shard="lost"}', value: 1}
+    - {labels: '{alertname="SteadwatchShardNotRunning", severity="warning", object_shard="typo"}', value: 1}
+
+- name: one of two namespaces is missing
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_informer_stale{instance="a", resource="pods", watched_namespace="ok"}', values: 0x60}
+  - {series: 'steadwatch_informer_stale{instance="a", resource="pods", watched_namespace="gone"}', values: 1x60}
+  - {series: 'steadwatch_informer_stale{instance="a", resource="secrets", watched_namespace="ok"}', values: 0x60}
+  - {series: 'steadwatch_informer_stale{instance="a", resource="secrets", watched_namespace="gone"}', values: 1x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchNamespaceStale", severity="warning", watched_namespace="gone"}', value: 1}
+
+- name: a tenant's quota is exhausted
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_objects_not_ready{instance="a", controller="snapshot", kind="Snapshot", namespace="system", object_namespace="shop", reason="Forbidden"}', values: 1x60}
+  - {series: 'steadwatch_failing_objects{instance="a", controller="snapshot", namespace="system"}', values: 1x60}
+  - {series: 'steadwatch_reconcile_duration_seconds_count{instance="a", controller="snapshot", result="error"}', values: 0+2x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchObjectsNotReady", severity="info", namespace="shop"}', value: 1}
   alert_rule_test:
-  - alertname: SteadwatchObjectsFailing
-    eval_time: 40m
+  - alertname: SteadwatchObjectsNotReady
+    eval_time: 50m
     exp_alerts:
-    - exp_labels: {severity: warning, instance: a, controller: webapp}
+    - exp_labels: {severity: info, audience: tenant, kind: Snapshot, namespace: shop, object_namespace: shop, reason: Forbidden}
       exp_annotations:
-        summary: "webapp: 3 objects cannot be reconciled, one of them for over 30 minutes."
-        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-failing.md
+        summary: "1 Snapshot objects in namespace shop are not Ready: Forbidden."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-not-ready.md
+
+- name: a tenant's mistake does not hide another error
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_objects_not_ready{instance="a", controller="snapshot", kind="Snapshot", namespace="system", object_namespace="shop", reason="Forbidden"}', values: 1x60}
+  - {series: 'steadwatch_failing_objects{instance="a", controller="snapshot", namespace="system"}', values: 2x60}
+  - {series: 'steadwatch_reconcile_duration_seconds_count{instance="a", controller="snapshot", result="error"}', values: 0+2x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchObjectsNotReady", severity="info", namespace="shop"}', value: 1}
+    - {labels: '{alertname="SteadwatchObjectsFailing", severity="warning", namespace="system"}', value: 1}
+
+- name: a terminal error of a kind without conditions
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_failing_objects{instance="a", controller="snapshot", namespace="system"}', values: 1x60}
+  - {series: 'steadwatch_reconcile_duration_seconds_count{instance="a", controller="snapshot", result="terminal"}', values: 0+2x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples: []
+
+- name: a tenant's alert survives a failover
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_objects_not_ready{instance="a", controller="snapshot", kind="Snapshot", namespace="system", object_namespace="shop", reason="SecretMissing"}', values: 1x25 stale}
+  - {series: 'steadwatch_objects_not_ready{instance="b", controller="snapshot", kind="Snapshot", namespace="system", object_namespace="shop", reason="SecretMissing"}', values: _x27 1x30}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchObjectsNotReady", severity="info", namespace="shop"}', value: 1}
+
+- name: everything is wrong, and only the leader counts
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_build_info{instance="b"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="b", name="backup"}', values: 0x60}
+  - {series: 'steadwatch_canary_last_observed_timestamp_seconds{instance="a"}', values: 0x60}
+  - {series: 'steadwatch_informer_stale{instance="a", resource="pods"}', values: 1x60}
+  - {series: 'steadwatch_informer_failed_objects{instance="a", resource="pods"}', values: 1x60}
+  - {series: 'workqueue_depth{instance="a"}', values: 200x60}
+  - {series: 'steadwatch_canary_last_observed_timestamp_seconds{instance="b"}', values: 0x60}
+  - {series: 'steadwatch_informer_stale{instance="b", resource="pods"}', values: 1x60}
+  - {series: 'steadwatch_informer_failed_objects{instance="b", resource="pods"}', values: 1x60}
+  - {series: 'workqueue_depth{instance="b"}', values: 200x60}
+  - {series: 'steadwatch_informer_stale{instance="a", resource="secrets"}', values: 1x60}
+  - {series: 'steadwatch_failing_objects{instance="a", controller="snapshot", namespace="system"}', values: 3x60}
+  - {series: 'steadwatch_reconcile_duration_seconds_count{instance="a", controller="snapshot", result="panic"}', values: 0+2x60}
+  - {series: 'workqueue_longest_running_processor_seconds{instance="a"}', values: 0+60x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchWatchesDead", severity="critical"}', value: 1}
+    - {labels: '{alertname="SteadwatchInformerStale", severity="critical"}', value: 1}
+    - {labels: '{alertname="SteadwatchHandlerFailing", severity="warning"}', value: 1}
+    - {labels: '{alertname="SteadwatchObjectsFailing", severity="warning", namespace="system"}', value: 1}
+    - {labels: '{alertname="SteadwatchQueueBacklog", severity="warning"}', value: 1}
+    - {labels: '{alertname="SteadwatchReconcileStuck", severity="warning"}', value: 1}
