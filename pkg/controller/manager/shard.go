@@ -26,6 +26,12 @@ func (o *Options) leaseName() string {
 	return o.Name
 }
 
+// shardLease returns the leader election Lease of any shard.
+func (o *Options) shardLease(shard string) cache.ObjectName {
+	other := Options{Name: o.Name, Shard: shard}
+	return cache.NewObjectName(o.LeaderElectionNamespace, other.leaseName())
+}
+
 // restrictToShard adds this process's shard to an informer's label selector.
 func (o *Options) restrictToShard(options *informer.Options) {
 	if o.isNamedShard() {
@@ -75,13 +81,21 @@ func countByShard(objects cache.Indexer) map[string]int {
 	for _, o := range objects.List() {
 		shards = append(shards, cmp.Or(o.(metav1.Object).GetLabels()[informer.ShardLabel], "_empty"))
 	}
-	slices.Sort(shards)
+	return countValues(shards, maxShardSeries)
+}
+
+// otherValues is the label value that stands for all beyond a limit.
+const otherValues = "_other"
+
+// countValues counts each of the first limit distinct values in alphabetical order, and the rest as otherValues.
+func countValues(values []string, limit int) map[string]int {
+	slices.Sort(values)
 	counts := map[string]int{}
-	for _, shard := range shards {
-		if counts[shard] == 0 && len(counts) >= maxShardSeries {
-			shard = "_other"
+	for _, value := range values {
+		if counts[value] == 0 && len(counts) >= limit {
+			value = otherValues
 		}
-		counts[shard]++
+		counts[value]++
 	}
 	return counts
 }
