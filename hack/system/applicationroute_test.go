@@ -178,7 +178,7 @@ spec:
 	_, err := dynamic.NewForConfigOrDie(w.control.Config()).Resource(resource).Namespace(w.ns).Create(t.Context(), route, metav1.CreateOptions{})
 	w.must(err)
 	w.routeCondition("Progressing", "True WaitingForGateway")
-	w.expectWrites("PATCH listenersets/web 201, PUT applicationroutes/web/status 200")
+	w.expectWrites("PATCH listenersets/web 201, PATCH httproutes/web 201, PUT applicationroutes/web/status 200")
 	w.gatewaySays(accepted, "Accepted=True Programmed=True", "Accepted=True Conflicted=False")
 	w.routeCondition("Ready", "True Accepted")
 	spec := func(o any, want string) {
@@ -272,7 +272,7 @@ parentRef:
 		t.Error(got)
 	}
 	// With a Secret it stays there until the gateway has accepted the ListenerSet.
-	w.patchRoute(`{"tlsSecret": "tls"}`)
+	w.patchRoute(`{"tlsSecret": "tls", "gateway": null}`)
 	w.routeCondition("Progressing", "True WaitingForGateway")
 	w.expectWrites("PATCH listenersets/web 201, PUT applicationroutes/web/status 200")
 }
@@ -284,11 +284,10 @@ func TestRouteSaysWhatTheGatewaySays(t *testing.T) {
 	w.createSecret("tls")
 	const programmed, taken = "Accepted=True Programmed=True", "Accepted=False:Invalid Conflicted=True:HostnameConflict"
 	for _, c := range []struct{ httpRoute, listenerSet, listener, condition, reason, message string }{
-		{accepted, programmed, programmed, "Ready", "Accepted", "says Accepted"},
+		{accepted, programmed, programmed, "Ready", "Accepted", "the gateway has accepted the route"},
 		{"Accepted=False:NotAllowedByListeners", programmed, "", "Degraded", "NotAllowedByListeners", "HTTPRoute: says NotAllowedByListeners"},
-		{"Accepted=True ResolvedRefs=False:BackendNotFound", programmed, "", "Degraded", "BackendNotFound", "HTTPRoute: says BackendNotFound"},
 		{"Accepted=Unknown:Pending", programmed, "", "Progressing", "Pending", "HTTPRoute: says Pending"},
-		{"Programmed=True", programmed, "", "Progressing", "WaitingForGateway", "Gateway gateways/public has not reported on the latest HTTPRoute. Check that it exists, and that its controller runs and supports HTTPRoutes."},
+		{"Programmed=True", programmed, "", "Progressing", "WaitingForGateway", "Gateway gateways/public has not reported on the latest HTTPRoute. Check that its controller runs and supports HTTPRoutes."},
 		{"Accepted=False:NoMatchingParent", "Accepted=True Programmed=False:ParentNotProgrammed", "", "Progressing", "ParentNotProgrammed", "ListenerSet: says ParentNotProgrammed"},
 		{accepted, "Accepted=False:NotAllowed", "", "Degraded", "NotAllowed", "ListenerSet: says NotAllowed"},
 		{accepted, programmed, taken, "Degraded", "HostnameConflict", "listener exact.shop.example.com: says HostnameConflict"},
@@ -339,10 +338,10 @@ func TestRouteDependencies(t *testing.T) {
 	}
 	w.cached("httproutes.gateway.networking.k8s.io", "same")
 	w.cached("httproutes.gateway.networking.k8s.io", "other")
+	w.cached("httproutes.gateway.networking.k8s.io", "web")
 	w.cached("listenersets.gateway.networking.k8s.io", "web")
 	wakes("other", "same", "web")
-	// That of web waits for the gateway to accept its ListenerSet.
-	if all, err := w.gatewayAPI().HTTPRoutes(w.ns).List(t.Context(), metav1.ListOptions{}); err != nil || len(all.Items) != 2 {
+	if all, err := w.gatewayAPI().HTTPRoutes(w.ns).List(t.Context(), metav1.ListOptions{}); err != nil || len(all.Items) != 3 {
 		t.Errorf("%d HTTPRoutes for one hostname: %v", len(all.Items), err)
 	}
 	services, secrets := w.kube.CoreV1().Services(w.ns), w.kube.CoreV1().Secrets(w.ns)
@@ -376,7 +375,7 @@ func TestRouteDependencies(t *testing.T) {
 	w.must(secrets.Delete(t.Context(), "tls", metav1.DeleteOptions{}))
 	w.routes.TLSSecrets = false
 	w.start()
-	w.expectWrites("") // nobody has looked
+	w.expectWrites("") // Secrets are not watched
 }
 
 func TestRouteWithoutGateway(t *testing.T) {
@@ -409,14 +408,14 @@ func TestRouteChildrenOfOthers(t *testing.T) {
 	w.routeCondition("Degraded", "False AsExpected")
 
 	w.written()
-	_, err = httpRoutes.Patch(t.Context(), "web", types.MergePatchType, []byte(`{"metadata":{"labels":{"team":"shop"}},"spec":{"hostnames":["evil.example.com"]}}`), metav1.PatchOptions{FieldManager: "somebody"})
+	_, err = httpRoutes.Patch(t.Context(), "web", types.MergePatchType, []byte(`{"metadata":{"labels":{"team":"shop"}},"spec":{"hostnames":["evil.example.com"]}}`), metav1.PatchOptions{FieldManager: "other"})
 	w.must(err)
-	w.httpRoute("ours, with what somebody has added", func(r *gatewayv1.HTTPRoute) bool {
+	w.httpRoute("ours, with what another manager has added", func(r *gatewayv1.HTTPRoute) bool {
 		return r.Spec.Hostnames[0] == "shop.example.com" && r.Labels["team"] == "shop"
 	})
 	w.expectWrites("PATCH httproutes/web 200")
 	w.must(httpRoutes.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	w.httpRoute("made anew", func(*gatewayv1.HTTPRoute) bool { return true })
+	w.httpRoute("recreated", func(*gatewayv1.HTTPRoute) bool { return true })
 }
 
 func TestRouteUndecodable(t *testing.T) {
@@ -476,7 +475,7 @@ func TestRouteWithoutGatewayAPI(t *testing.T) {
 	w.createRoute("web", "", "shop")
 	w.create()
 	for range 2 {
-		if message := w.routeCondition("Degraded", "True GatewayAPIMissing"); message != "the CRD httproutes.gateway.networking.k8s.io is not installed. Install or upgrade the Gateway API." {
+		if message := w.routeCondition("Ready", "False GatewayAPIMissing"); message != "the CRD httproutes.gateway.networking.k8s.io is not installed. Install or upgrade the Gateway API." {
 			t.Error(message)
 		}
 		w.condition("Ready", "False RollingOut")

@@ -140,7 +140,7 @@ func (w *world) rollOutAnew(apps ...string) {
 	}
 }
 
-// record makes a copy of the page that plays what the server has answered.
+// record makes a copy of the page that plays what the server has responded.
 func (w *world) record(debug, file string) {
 	w.Helper()
 	var tape struct {
@@ -152,18 +152,18 @@ func (w *world) record(debug, file string) {
 		if second%5 == 1 {
 			w.rollOutAnew("prod/payments", "shop/search", "team-01/web", "team-02/api")
 		}
-		var answer map[string]json.RawMessage
-		w.must(json.Unmarshal([]byte(get(debug+"pipeline?kind=webapp")), &answer))
-		for name, value := range answer {
+		var response map[string]json.RawMessage
+		w.must(json.Unmarshal([]byte(get(debug+"pipeline?kind=webapp")), &response))
+		for name, value := range response {
 			if string(seen[name]) == string(value) {
-				delete(answer, name)
+				delete(response, name)
 			}
 			seen[name] = value
 		}
-		tape.Pipeline = append(tape.Pipeline, answer)
+		tape.Pipeline = append(tape.Pipeline, response)
 		time.Sleep(time.Second)
 	}
-	var objects []finding
+	var objects []diagnosis
 	w.must(json.Unmarshal(seen["Objects"], &objects))
 	tape.Explain = map[string]json.RawMessage{}
 	for _, o := range objects {

@@ -20,7 +20,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/explain"
 )
 
-// What an engineer on call meets, on a control plane where Deployments get pods: the first line of the answer names the
+// What an engineer on call meets, on a control plane where Deployments get pods: the first line of the response names the
 // cause, and the last one the way out.
 func TestSituations(t *testing.T) {
 	t.Parallel()
@@ -28,7 +28,7 @@ func TestSituations(t *testing.T) {
 	if err := control.ApplyFile(t.Context(), "../../manifests/crd"); err != nil { // and no Gateway API
 		t.Fatal(err)
 	}
-	const fix = "→ Once that is fixed, the controller goes on by itself."
+	const fix = "→ Fix the cause. The controller then continues by itself."
 	for name, situation := range map[string]struct {
 		arrange func(*world)
 		want    []string // with $ns for the namespace
@@ -39,7 +39,7 @@ func TestSituations(t *testing.T) {
 		},
 		"missing ConfigMap": {
 			func(w *world) { w.create(func(s *v1alpha1.WebAppSpec) { s.ConfigRef = "settings" }) },
-			[]string{`blocked: ConfigMap "settings" does not exist` + "\n", "→ Create what is missing, or change the spec."},
+			[]string{`blocked: ConfigMap "settings" does not exist`, fix},
 		},
 		"undecodable": {
 			func(w *world) { w.create(); w.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`) },
@@ -51,11 +51,11 @@ func TestSituations(t *testing.T) {
 		},
 		"admission webhook": {
 			(*world).refuseDeployments,
-			[]string{`blocked: admission webhook "images.example.com" denied the request: image "web:1" has no signature` + "\n", "→ Sign it."},
+			[]string{`blocked: admission webhook "images.example.com" denied the request: image "web:1" has no signature. Sign it.` + "\n", fix},
 		},
 		"foreign child": {
 			func(w *world) { w.createService("web", 80); w.create() },
-			[]string{`blocked: services "web" already exists, controlled by nobody and not by WebApp web` + "\n", "→ Delete it or choose another name."},
+			[]string{`blocked: services "web" already exists, controlled by nobody and not by WebApp web. Delete it`, fix},
 		},
 		"quota": {
 			(*world).limitPods,
@@ -71,15 +71,15 @@ func TestSituations(t *testing.T) {
 		},
 		"rollout paused": {
 			(*world).pause,
-			[]string{"blocked: the Deployment is paused\n", "→ Resume it: kubectl rollout resume deployment/web -n $ns"},
+			[]string{"blocked: the Deployment is paused. Resume it: kubectl rollout resume deployment/web -n $ns\n", fix},
 		},
 		"no watch": {
 			(*world).failWatches,
-			[]string{"broken: no changes arrive for ", ": no route to host\n", "→ Once the connection or the permission is fixed, the controller goes on by itself."},
+			[]string{"broken: the cache of ", ": no route to host\n", "→ Fix the connection or the permission. The controller then continues by itself."},
 		},
 		"no Gateway API": {
 			func(w *world) { w.createRoute("web", "", "shop") },
-			[]string{"blocked: the CRD httproutes.gateway.networking.k8s.io is not installed\n", "→ Install or upgrade the Gateway API."},
+			[]string{"blocked: the CRD httproutes.gateway.networking.k8s.io is not installed. Install or upgrade the Gateway API.\n", fix},
 		},
 	} { // and TestExplainStandby: this process does not lead
 		t.Run(name, func(t *testing.T) {

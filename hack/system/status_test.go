@@ -1,0 +1,61 @@
+package system
+
+import (
+	"net/http/httptest"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/explain"
+	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// A Node is cluster-scoped, has a condition type of its own, and at first no Ready condition.
+func TestStatusAndExplainOfANode(t *testing.T) {
+	w := newWorld(t)
+	client, events := w.kube.CoreV1().Nodes(), record.NewFakeRecorder(10)
+	_, err := client.Create(t.Context(), &corev1.Node{
+		ObjectMeta: metav1.ObjectMeta{Name: w.ns, Labels: map[string]string{"pool": w.ns}}}, metav1.CreateOptions{})
+	w.must(err)
+	update := func(change func(*corev1.Node)) *corev1.Node {
+		node, err := client.Get(t.Context(), w.ns, metav1.GetOptions{})
+		w.must(err)
+		changed := node.DeepCopy()
+		change(changed)
+		w.must(status.Update(t.Context(), client, events, node, changed))
+		node, err = client.Get(t.Context(), w.ns, metav1.GetOptions{})
+		w.must(err)
+		return node
+	}
+	nodes, err := informer.New[*corev1.Node](w.control.Config(), corev1.SchemeGroupVersion.WithResource("nodes"),
+		informer.Options{LabelSelector: "pool=" + w.ns})
+	w.must(err)
+	go nodes.RunWithContext(t.Context())
+	queue := controller.NewQueue("node", controller.Options{})
+	defer queue.ShutDown()
+	server := httptest.NewServer(explain.Handler(w.control.Config(), nil,
+		explain.Controller{Resource: nodes.Resource(), Queue: queue, Informers: []*informer.Informer{nodes}}))
+	defer server.Close()
+	explanation := server.URL + "/debug/explain?key=" + w.ns
+
+	node := update(func(n *corev1.Node) { n.Status.NodeInfo.BootID = "1" })
+	if node.Status.NodeInfo.BootID != "1" || len(events.Events) > 0 {
+		t.Errorf("status %v, %d Events", node.Status, len(events.Events))
+	}
+	w.responds(explanation, "converged: the controller has nothing left to do")
+
+	update(func(n *corev1.Node) {
+		n.Status.Conditions = []corev1.NodeCondition{{Type: "Ready", Status: "False", Reason: "NoDisk"}}
+	})
+	if len(events.Events) != 1 {
+		t.Errorf("%d Events, want 1", len(events.Events))
+	}
+	w.responds(explanation, "blocked: NoDisk")
+
+	update(func(n *corev1.Node) { n.Labels = nil })
+	w.responds(explanation, "unknown: it exists, but this controller selects only some objects")
+}
