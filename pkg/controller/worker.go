@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -145,6 +147,12 @@ func (q *Queue) ProcessNextItem(ctx context.Context, reconcile ReconcileFunc) bo
 	return true
 }
 
+// maxErrorLength bounds, in runes, what is logged and kept of an error, which may quote a tenant. A stack trace fits.
+const maxErrorLength = 8192
+
+// controlCharacters matches all but newline and tab. klog does not escape them in a value of several lines.
+var controlCharacters = regexp.MustCompile(`[^\P{C}\n\t]+`)
+
 // process reconciles a key. It is the only place that decides whether the key is requeued.
 func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) {
 	o := Outcome{Key: key, StartTime: time.Now()}
@@ -153,8 +161,9 @@ func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile Rec
 	o.Duration, o.Writes = time.Since(o.StartTime), writes.list()
 	o.Result, o.Reason = classify(result, err), result.Reason
 	if err != nil {
-		o.Reason = err.Error()
-		klog.FromContext(ctx).Error(err, "Reconcile failed", "result", o.Result, "duration", o.Duration)
+		o.Reason = fmt.Sprintf("%.*s", maxErrorLength, err.Error())
+		printable := errors.New(controlCharacters.ReplaceAllStringFunc(o.Reason, strconv.Quote))
+		klog.FromContext(ctx).Error(printable, "Reconcile failed", "result", o.Result, "duration", o.Duration)
 	} else {
 		klog.FromContext(ctx).V(4).Info("Reconciled", "result", o.Result, "duration", o.Duration, "reason", o.Reason)
 	}
