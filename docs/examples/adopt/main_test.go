@@ -1,0 +1,9 @@
+package main
+
+import (
+	"testing"
+
+	"example.com/platform/internal/footest"
+)
+
+func TestPrintsChangesDespiteAnUndecodableFoo(t *testing.T) { footest.CheckOutput(t, run) }

@@ -1,0 +1,22 @@
+package v1
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+// SchemeGroupVersion is the group and version of all kinds in this package.
+var SchemeGroupVersion = schema.GroupVersion{Group: "example.com", Version: "v1"}
+
+// Resource qualifies a resource with the group. The generated listers call it.
+func Resource(resource string) schema.GroupResource {
+	return SchemeGroupVersion.WithResource(resource).GroupResource()
+}
+
+// AddToScheme registers the kinds. The generated clientset calls it.
+func AddToScheme(s *runtime.Scheme) error {
+	s.AddKnownTypes(SchemeGroupVersion, &Foo{}, &FooList{}, &CronJob{}, &CronJobList{}, &Tenant{}, &TenantList{})
+	metav1.AddToGroupVersion(s, SchemeGroupVersion)
+	return nil
+}

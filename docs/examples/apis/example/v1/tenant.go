@@ -1,0 +1,62 @@
+package v1
+
+import (
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
+)
+
+// BillingFinalizer holds a deleted Tenant until its billing account is closed.
+const BillingFinalizer = "example.com/billing"
+
+// Tenant has a ResourceQuota in each of its namespaces, and an account in an external billing system.
+//
+// +genclient
+// +genclient:nonNamespaced
+// +kubebuilder:resource:scope=Cluster
+// +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
+// +kubebuilder:subresource:status
+type Tenant struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+
+	Spec TenantSpec `json:"spec"`
+	// +kubebuilder:default={"observedGeneration":-1}
+	Status TenantStatus `json:"status,omitempty"`
+}
+
+// TenantList is a list of Tenants.
+//
+// +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
+type TenantList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+
+	Items []Tenant `json:"items"`
+}
+
+// TenantSpec is the desired state of a Tenant.
+type TenantSpec struct {
+	// namespaces get a ResourceQuota each. They must exist.
+	Namespaces []string `json:"namespaces"`
+	// pods limits the number of pods in each namespace.
+	// +kubebuilder:validation:Minimum=0
+	Pods int64 `json:"pods"`
+}
+
+// TenantStatus is the observed state of a Tenant.
+type TenantStatus struct {
+	// observedGeneration is the generation that this status describes.
+	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
+	// conditions include Ready, which is True when the quotas and the account exist.
+	// +listType=map
+	// +listMapKey=type
+	Conditions []metav1.Condition `json:"conditions,omitempty"`
+}
+
+// Quota returns the Tenant's ResourceQuota for one namespace.
+func (t *Tenant) Quota(namespace string) *corev1ac.ResourceQuotaApplyConfiguration {
+	limits := corev1.ResourceList{corev1.ResourcePods: *resource.NewQuantity(t.Spec.Pods, resource.DecimalSI)}
+	return corev1ac.ResourceQuota(t.Name, namespace).WithSpec(corev1ac.ResourceQuotaSpec().WithHard(limits))
+}

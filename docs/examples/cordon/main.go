@@ -1,0 +1,67 @@
+// Command cordon marks every Node with the label example.com/maintenance as unschedulable. It needs no CRD and no
+// generated code.
+package main
+
+import (
+	"context"
+	"flag"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+func main() {
+	options := manager.NewOptions("cordon", flag.CommandLine)
+	flag.Parse()
+	if err := run(context.Background(), options); err != nil {
+		klog.Exit(err)
+	}
+}
+
+func run(ctx context.Context, options *manager.Options) error {
+	m, err := manager.New(options)
+	if err != nil {
+		return err
+	}
+	c := &nodeController{kube: kubernetes.NewForConfigOrDie(m.Config)}
+	m.Add("node", nodeResource, controller.Options{}, c.setUp)
+	return m.Run(ctx)
+}
+
+var nodeResource = corev1.SchemeGroupVersion.WithResource("nodes")
+
+type nodeController struct {
+	kube  kubernetes.Interface
+	nodes corelisters.NodeLister
+}
+
+func (c *nodeController) setUp(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
+	options := informer.Options{LabelSelector: "example.com/maintenance"}
+	nodes := informer.ClusterScoped[*corev1.Node](f, nodeResource, options)
+	nodes.AddEventHandler(queue.EnqueueSelf())
+	c.nodes = corelisters.NewNodeLister(nodes.GetIndexer())
+	return c.reconcile
+}
+
+func (c *nodeController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+	node, err := c.nodes.Get(key.Name)
+	if apierrors.IsNotFound(err) { // deleted, or no longer labeled
+		return controller.Result{}, nil
+	}
+	if err != nil || node.Spec.Unschedulable {
+		return controller.Result{}, err
+	}
+	node = node.DeepCopy() // the original belongs to the cache
+	node.Spec.Unschedulable = true
+	_, err = c.kube.CoreV1().Nodes().Update(ctx, node, metav1.UpdateOptions{})
+	return controller.Result{}, err // an error requeues the key with backoff
+}

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/tools/cache"
+
+	api "example.com/platform/apis/example/v1"
+	listers "example.com/platform/generated/listers/example/v1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
+	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+var (
+	cronJobKind     = api.SchemeGroupVersion.WithKind("CronJob")
+	cronJobResource = api.SchemeGroupVersion.WithResource("cronjobs")
+	jobResource     = batchv1.SchemeGroupVersion.WithResource("jobs")
+)
+
+// cronJobController is driven by time as well as by events, and its children have generated names.
+type cronJobController struct {
+	clients
+	crons listers.CronJobLister
+	jobs  *child.Set[*batchv1.Job]
+}
+
+func (c clients) setUpCronJob(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
+	crons := informer.Namespaced[*api.CronJob](f, cronJobResource, informer.Options{})
+	jobs := informer.Namespaced[*batchv1.Job](f, jobResource, informer.Options{LabelSelector: api.SlotLabel})
+	crons.AddEventHandler(queue.EnqueueSelf())
+	jobs.AddEventHandler(queue.EnqueueOwner(cronJobKind, crons.GetIndexer()))
+	return cronJobController{
+		clients: c,
+		crons:   listers.NewCronJobLister(crons.GetIndexer()),
+		jobs:    child.NewSet(cronJobKind, jobs, c.kube.BatchV1().Jobs, name),
+	}.reconcile
+}
+
+func (c cronJobController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+	cron, err := c.crons.CronJobs(key.Namespace).Get(key.Name)
+	switch {
+	case apierrors.IsNotFound(err):
+		return controller.Result{}, nil
+	case err != nil:
+		return controller.Result{}, err
+	case cron.DeletionTimestamp != nil:
+		return controller.Result{}, nil
+	}
+
+	// List includes a Job that the previous reconcile has created, even if the watch has not delivered it yet.
+	plan, err := cron.Plan(c.jobs.List(cron), time.Now())
+	if err != nil {
+		c.events.Event(cron, "Warning", "InvalidSchedule", err.Error())
+		return controller.Result{}, controller.TerminalError(err) // only a new spec can help, so do not retry
+	}
+	if plan.Create != nil {
+		if _, err := c.jobs.Create(ctx, cron, plan.Create); err != nil {
+			return controller.Result{}, err
+		}
+	}
+	for _, job := range plan.Delete {
+		if err := c.jobs.Delete(ctx, job); err != nil {
+			return controller.Result{}, err
+		}
+	}
+
+	changed := cron.DeepCopy()
+	changed.Status = plan.Status
+	err = status.Update(ctx, c.example.ExampleV1().CronJobs(key.Namespace), c.events, cron, changed)
+	return controller.Result{RequeueAfter: plan.Next}, err
+}

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"context"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/tools/cache"
+
+	api "example.com/platform/apis/example/v1"
+	listers "example.com/platform/generated/listers/example/v1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
+	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+var (
+	fooKind            = api.SchemeGroupVersion.WithKind("Foo")
+	fooResource        = api.SchemeGroupVersion.WithResource("foos")
+	deploymentResource = appsv1.SchemeGroupVersion.WithResource("deployments")
+)
+
+// fooController keeps one Deployment for each Foo, under a name that the user chooses.
+type fooController struct {
+	clients
+	foos        listers.FooLister
+	deployments *child.Set[*appsv1.Deployment]
+}
+
+// setUpFoo requests the informers, and says which key each of their events enqueues.
+func (c clients) setUpFoo(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
+	foos := informer.Namespaced[*api.Foo](f, fooResource, informer.Options{})
+	deployments := informer.Namespaced[*appsv1.Deployment](f, deploymentResource, informer.Options{})
+	foos.AddEventHandler(queue.EnqueueSelf())
+	deployments.AddEventHandler(queue.EnqueueOwner(fooKind, foos.GetIndexer()))
+	return fooController{
+		clients:     c,
+		foos:        listers.NewFooLister(foos.GetIndexer()),
+		deployments: child.NewSet(fooKind, deployments, c.kube.AppsV1().Deployments, name),
+	}.reconcile
+}
+
+func (c fooController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+	foo, err := c.foos.Foos(key.Namespace).Get(key.Name)
+	switch {
+	case apierrors.IsNotFound(err): // the garbage collector deletes the Deployment
+		return controller.Result{}, nil
+	case err != nil: // undecodable: the log and /debug/explain have the fix
+		return controller.Result{}, err
+	case foo.DeletionTimestamp != nil:
+		return controller.Result{}, nil
+	}
+
+	deployment, err := c.deployments.Apply(ctx, foo, foo.Deployment()) // no request unless something has changed
+	if err != nil {
+		c.events.Event(foo, "Warning", "ApplyFailed", status.Sanitize(err.Error()))
+		return controller.Result{}, err
+	}
+	if err := c.deployments.Prune(ctx, foo, deployment); err != nil { // spec.deploymentName may have changed
+		return controller.Result{}, err
+	}
+
+	changed := foo.DeepCopy() // foo belongs to the cache
+	changed.Status.AvailableReplicas = deployment.Status.AvailableReplicas
+	return controller.Result{}, status.Update(ctx, c.example.ExampleV1().Foos(key.Namespace), c.events, foo, changed)
+}

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/faultproxy"
+)
+
+// timeout only bounds a test that fails.
+const timeout = 2 * time.Minute
+
+var plane = controlplane.Shared{Config: controlplane.Config{
+	ExtraAPIServerArgs: []string{"--enable-admission-plugins=OwnerReferencesPermissionEnforcement"},
+}}
+
+// TestMain lets the test binary stand in for the program, which saves a build and puts it under the race detector.
+func TestMain(m *testing.M) {
+	if os.Getenv("RUN_PLATFORM") == "" {
+		os.Exit(plane.Main(m))
+	}
+	go func() { // stdin is closed if the test dies
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		os.Exit(1)
+	}()
+	main()
+}
+
+// cluster is an administrator's view of a control plane on which the manifests are installed.
+type cluster struct {
+	*controlplane.ControlPlane
+	t         *testing.T
+	kube      *kubernetes.Clientset
+	proxy     *faultproxy.Proxy // authenticates as the example's service account
+	namespace string            // of this test; it replaces NS in paths
+}
+
+func install(t *testing.T, cp *controlplane.ControlPlane) *cluster {
+	must(t, cp.ApplyFile(t.Context(), "manifests/crd"))
+	must(t, cp.ApplyFile(t.Context(), "manifests"))
+	config, err := cp.ServiceAccountConfig(t.Context(), name, name)
+	must(t, err)
+	proxy, err := faultproxy.Start(config)
+	must(t, err)
+	t.Cleanup(proxy.Close)
+	kube := kubernetes.NewForConfigOrDie(cp.Config())
+	return &cluster{ControlPlane: cp, t: t, kube: kube, proxy: proxy, namespace: cp.Namespace(t)}
+}
+
+func (c *cluster) expand(text string) string { return strings.ReplaceAll(text, "NS", c.namespace) }
+
+func (c *cluster) apply(kind, metadata, spec string) {
+	c.t.Helper()
+	object := fmt.Sprintf("apiVersion: example.com/v1\nkind: %s\nmetadata: %s\nspec: %s", kind, metadata, spec)
+	must(c.t, c.Apply(c.t.Context(), []byte(c.expand(object))))
+}
+
+func (c *cluster) patch(path, body string) {
+	c.t.Helper()
+	request := c.kube.RESTClient().Patch(types.MergePatchType).AbsPath(c.expand(path)).Body([]byte(body))
+	must(c.t, request.Do(c.t.Context()).Error())
+}
+
+func (c *cluster) delete(uri string) {
+	c.t.Helper()
+	must(c.t, c.kube.RESTClient().Delete().RequestURI(c.expand(uri)).Do(c.t.Context()).Error())
+}
+
+// waitFor waits until the API server's response for path matches pattern.
+func (c *cluster) waitFor(path, pattern string) {
+	c.t.Helper()
+	waitForMatch(c.t, pattern, func() []byte {
+		body, _ := c.kube.RESTClient().Get().AbsPath(c.expand(path)).DoRaw(c.t.Context()) // NotFound has a body too
+		return body
+	})
+}
+
+// waitForMatch returns the match of pattern and those of its groups.
+func waitForMatch(t *testing.T, pattern string, get func() []byte) (match []string) {
+	t.Helper()
+	controlplane.Eventually(t, timeout, "the response matches "+pattern, func() (bool, string) {
+		body := string(get())
+		match = regexp.MustCompile(pattern).FindStringSubmatch(body)
+		return match != nil, body
+	})
+	return match
+}
+
+// process is the running program.
+type process struct {
+	*os.Process
+	t                      *testing.T
+	health, metrics, debug string
+	wait                   func() error
+}
+
+// start runs the program for the test's namespace, and waits until it is ready.
+func (c *cluster) start(args ...string) *process {
+	t := c.t
+	address := func() string {
+		port, err := controlplane.FreePort()
+		must(t, err)
+		return "127.0.0.1:" + port
+	}
+	p := &process{t: t, health: address(), metrics: address(), debug: address()}
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	must(t, c.WriteKubeconfig(kubeconfig, c.proxy.Config()))
+
+	cmd := exec.Command(os.Args[0], "--kubeconfig="+kubeconfig, "--namespaces="+c.namespace,
+		"--leader-election-namespace="+name, "--health-probe-bind-address="+p.health,
+		"--metrics-bind-address="+p.metrics, "--debug-bind-address="+p.debug)
+	cmd.Args = append(cmd.Args, args...)
+	cmd.Env = []string{"RUN_PLATFORM=true"}
+	cmd.Stderr = t.Output()
+	_, err := cmd.StdinPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	p.Process, p.wait = cmd.Process, sync.OnceValue(cmd.Wait)
+	t.Cleanup(func() {
+		_ = p.Signal(syscall.SIGTERM) // it may have exited
+		must(t, p.wait())
+	})
+	p.waitFor(p.health+"/readyz", "^ok$")
+	return p
+}
+
+// waitFor waits until the response of one of the program's endpoints matches pattern.
+func (p *process) waitFor(endpoint, pattern string) []string {
+	p.t.Helper()
+	return waitForMatch(p.t, pattern, func() []byte {
+		response, err := http.Get("http://" + endpoint)
+		if err != nil {
+			return []byte(err.Error())
+		}
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body)
+		return body
+	})
+}
+
+// metric returns the value of the first series that starts with prefix.
+func (p *process) metric(prefix string) float64 {
+	p.t.Helper()
+	match := p.waitFor(p.metrics+"/metrics", "\n"+regexp.QuoteMeta(prefix)+`\S* (.*)`)
+	value, err := strconv.ParseFloat(match[1], 64)
+	must(p.t, err)
+	return value
+}
+
+func (p *process) waitForMetricAbove(prefix string, limit float64) {
+	p.t.Helper()
+	controlplane.Eventually(p.t, timeout, fmt.Sprint(prefix, " > ", limit), func() (bool, string) {
+		value := p.metric(prefix)
+		return value > limit, fmt.Sprint(value)
+	})
+}

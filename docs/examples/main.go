@@ -1,0 +1,59 @@
+// Command platform runs three controllers of different shapes in one process. docs/embed.md walks through it.
+package main
+
+import (
+	"context"
+	"flag"
+	"time"
+
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/klog/v2"
+
+	"example.com/platform/billing"
+	"example.com/platform/generated/clientset/versioned"
+	"example.com/platform/generated/clientset/versioned/scheme"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+)
+
+// name names the Leases, the source of Events and the field manager.
+const name = "platform"
+
+// clients are what the controllers write with. Unit tests use fakes.
+type clients struct {
+	kube    kubernetes.Interface
+	example versioned.Interface
+	events  record.EventRecorder
+	billing billing.Accounts
+}
+
+func main() {
+	options := manager.NewOptions(name, flag.CommandLine)
+	billingURL := flag.String("billing-url", "http://billing", "base URL of the billing system")
+	klog.InitFlags(nil)
+	flag.Parse()
+
+	m, err := manager.New(options)
+	if err != nil {
+		klog.Exit(err)
+	}
+	// Clientsets from m.Config write only while this process is the leader, and listers see their writes at once.
+	c := clients{
+		kube:    kubernetes.NewForConfigOrDie(m.Config),
+		example: versioned.NewForConfigOrDie(m.Config),
+		events:  m.NewRecorder(scheme.Scheme),
+		billing: billing.Client{URL: *billingURL},
+	}
+	m.Add("foo", fooResource, controller.Options{}, c.setUpFoo)
+	m.Add("cronjob", cronJobResource, controller.Options{}, c.setUpCronJob)
+
+	// A slower backoff spares the billing system while it is down.
+	backoff := controller.NewCappedRateLimiter[cache.ObjectName](time.Second, time.Minute)
+	m.Add("tenant", tenantResource, controller.Options{RateLimiter: backoff}, c.setUpTenant)
+
+	if err := m.Run(context.Background()); err != nil { // returns nil after SIGTERM
+		klog.Exit(err)
+	}
+}

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	kubefake "k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/rest"
+	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+
+	api "example.com/platform/apis/example/v1"
+	"example.com/platform/generated/clientset/versioned/fake"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+func TestFooWritesOnlyChanges(t *testing.T) {
+	foo := &api.Foo{ObjectMeta: objectMeta("a"), Spec: api.FooSpec{DeploymentName: "web"}}
+	f := newFixture(t, clients.setUpFoo, fooResource, foo)
+	f.expectRequests("patch a/deployments")
+
+	deployment, err := f.kube.AppsV1().Deployments("a").Get(t.Context(), "web", metav1.GetOptions{})
+	must(t, err)
+	f.addToCache(deploymentResource, deployment) // as the watch would
+	f.expectRequests()
+
+	foo.Spec.DeploymentName = "www"
+	f.addToCache(fooResource, foo)
+	f.expectRequests("patch a/deployments", "delete a/deployments")
+}
+
+func TestCronJobFollowsItsSchedule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // a fake clock, which starts at midnight
+		cron := &api.CronJob{ObjectMeta: objectMeta("a"), Spec: api.CronJobSpec{Every: "1h", History: 1}}
+		f := newFixture(t, clients.setUpCronJob, cronJobResource, cron)
+		f.kube.ReactionChain = nil // the fake cannot generate names, so let it store nothing
+		finishCreatedJob := func(name string) {
+			job := f.kube.Actions()[0].(clienttesting.CreateAction).GetObject().(*batchv1.Job)
+			job.Name = name
+			job.Status.Succeeded = 1
+			f.addToCache(jobResource, job)
+		}
+		f.expectRequests("create a/jobs")
+		finishCreatedJob("first")
+
+		time.Sleep(20 * time.Minute)
+		result := f.expectRequests("update a/cronjobs/status")
+		if result.RequeueAfter != 40*time.Minute {
+			t.Fatalf("requeued after %s, want 40m", result.RequeueAfter)
+		}
+
+		time.Sleep(result.RequeueAfter)
+		f.expectRequests("create a/jobs", "update a/cronjobs/status")
+		finishCreatedJob("second")
+		f.expectRequests("delete a/jobs", "update a/cronjobs/status")
+		if name := f.kube.Actions()[0].(clienttesting.DeleteAction).GetName(); name != "first" {
+			t.Errorf("deleted the %s Job, want the first", name)
+		}
+	})
+}
+
+func TestInvalidScheduleIsTerminal(t *testing.T) {
+	for _, every := range []string{"often", "", "0s", "-1h"} {
+		cron := &api.CronJob{ObjectMeta: objectMeta("a"), Spec: api.CronJobSpec{Every: every}}
+		f := newFixture(t, clients.setUpCronJob, cronJobResource, cron)
+		if _, err := f.reconcile(t.Context(), f.key); !controller.IsTerminal(err) {
+			t.Errorf("every: %q: got %v, want a terminal error", every, err)
+		}
+	}
+}
+
+func TestTenantReportsBillingErrors(t *testing.T) {
+	tenant := &api.Tenant{ObjectMeta: objectMeta(""), Spec: api.TenantSpec{Namespaces: []string{"a", "b"}}}
+	f := newFixture(t, clients.setUpTenant, tenantResource, tenant)
+	f.billing.err = errors.New("billing is down")
+	f.expectRequests("patch a/resourcequotas", "patch b/resourcequotas", "patch tenants", "update tenants/status")
+
+	tenant, err := f.example.ExampleV1().Tenants().Get(t.Context(), tenant.Name, metav1.GetOptions{})
+	must(t, err)
+	if !meta.IsStatusConditionFalse(tenant.Status.Conditions, "Ready") || len(tenant.Finalizers) != 1 {
+		t.Errorf("got %+v, want Ready=False and the finalizer", tenant)
+	}
+}
+
+func TestTenantKeepsItsFinalizerUntilTheAccountIsClosed(t *testing.T) {
+	tenant := &api.Tenant{ObjectMeta: objectMeta("")}
+	tenant.DeletionTimestamp = new(metav1.Now())
+	tenant.Finalizers = []string{api.BillingFinalizer}
+	f := newFixture(t, clients.setUpTenant, tenantResource, tenant)
+	f.billing.err = errors.New("billing is down")
+	f.expectRequests()
+	f.billing.err = nil
+	f.expectRequests("patch tenants")
+}
+
+func objectMeta(namespace string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: namespace, Name: "x", UID: "uid"}
+}
+
+// fixture is one controller and one object, with fake clients and informers that are never started.
+type fixture struct {
+	t         *testing.T
+	kube      *kubefake.Clientset
+	example   *fake.Clientset
+	billing   fakeAccounts
+	factory   *informer.Factory
+	key       cache.ObjectName
+	reconcile controller.ReconcileFunc
+}
+
+func newFixture(t *testing.T, setUp func(clients, *informer.Factory, *controller.Queue) controller.ReconcileFunc,
+	resource schema.GroupVersionResource, o informer.Object) *fixture {
+	f := &fixture{
+		t:       t,
+		kube:    kubefake.NewClientset(),
+		example: fake.NewSimpleClientset(o),
+		factory: informer.NewFactory(&rest.Config{}),
+		key:     cache.MetaObjectToName(o),
+	}
+	queue := controller.NewQueue("test", controller.Options{})
+	t.Cleanup(queue.ShutDown)
+	c := clients{kube: f.kube, example: f.example, events: &record.FakeRecorder{}, billing: &f.billing}
+	f.reconcile = setUp(c, f.factory, queue)
+	f.addToCache(resource, o)
+	return f
+}
+
+func (f *fixture) addToCache(resource schema.GroupVersionResource, o informer.Object) {
+	must(f.t, f.factory.InformersFor(resource)[0].GetIndexer().Add(o.DeepCopyObject()))
+}
+
+// expectRequests reconciles once. want has the requests for built-in kinds first. The reconcile must fail if and only
+// if billing does.
+func (f *fixture) expectRequests(want ...string) controller.Result {
+	f.t.Helper()
+	f.kube.ClearActions()
+	f.example.ClearActions()
+	result, err := f.reconcile(f.t.Context(), f.key)
+	var got []string
+	for _, a := range slices.Concat(f.kube.Actions(), f.example.Actions()) {
+		got = append(got, a.GetVerb()+" "+path.Join(a.GetNamespace(), a.GetResource().Resource, a.GetSubresource()))
+	}
+	if !slices.Equal(got, want) || !errors.Is(err, f.billing.err) {
+		f.t.Fatalf("got %q and error %v, want %q and %v", got, err, want, f.billing.err)
+	}
+	return result
+}
+
+type fakeAccounts struct{ err error }
+
+func (a *fakeAccounts) Open(context.Context, string) error  { return a.err }
+func (a *fakeAccounts) Close(context.Context, string) error { return a.err }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,204 @@
+package main
+
+// These tests treat the program as a black box, on a real API server and with the permissions of manifests/base.yaml.
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/faultproxy"
+)
+
+const (
+	fooPath        = "/apis/example.com/v1/namespaces/NS/foos/"
+	cronJobPath    = "/apis/example.com/v1/namespaces/NS/cronjobs/"
+	tenantPath     = "/apis/example.com/v1/tenants/"
+	deploymentPath = "/apis/apps/v1/namespaces/NS/deployments/"
+	jobPath        = "/apis/batch/v1/namespaces/NS/jobs/"
+	quotaPath      = "/api/v1/namespaces/NS/resourcequotas/"
+	eventPath      = "/api/v1/namespaces/NS/events"
+
+	notFound          = `"code":404`
+	cronJobReconciles = `workqueue_work_duration_seconds_count{name="cronjob"}`
+	isLeader          = "leader_election_master_status"
+)
+
+func TestChildWithAnotherName(t *testing.T) {
+	c := install(t, plane.ForTest(t))
+	c.start()
+	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: web, replicas: 2}")
+	c.waitFor(deploymentPath+"web", `"replicas":2`)
+
+	t.Log("A deleted child is recreated, and its status reaches an owner that has no conditions.")
+	c.delete(deploymentPath + "web")
+	c.waitFor(deploymentPath+"web", `"replicas":2`)
+	c.patch(deploymentPath+"web/status", `{"status": {"replicas": 2, "readyReplicas": 2, "availableReplicas": 2}}`)
+	c.waitFor(fooPath+"shop", `"availableReplicas":2`)
+
+	t.Log("After a rename the old child is pruned.")
+	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: www, replicas: 3}")
+	c.waitFor(deploymentPath+"web", notFound)
+
+	t.Log("Another owner cannot adopt the child.")
+	c.apply("Foo", "{namespace: NS, name: thief}", "{deploymentName: www, replicas: 9}")
+	c.waitFor(eventPath, `"name":"thief".*ApplyFailed`)
+	c.waitFor(deploymentPath+"www", `"generation":1,.*"replicas":3`)
+}
+
+func TestForegroundDeletionRecreatesNoChild(t *testing.T) {
+	c := install(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	p := c.start()
+	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: web, replicas: 1}")
+	c.waitFor(fooPath+"shop", `"availableReplicas":1`)
+
+	c.delete(fooPath + "shop?propagationPolicy=Foreground")
+	c.waitFor(fooPath+"shop", notFound)
+	c.waitFor(deploymentPath+"web", notFound)
+	p.waitFor(p.metrics+"/metrics", `rest_client_requests_total{code="201",.*method="PATCH"} 1\n`) // one apply has created
+}
+
+func TestLateWatchCausesNoSecondJob(t *testing.T) {
+	c := install(t, plane.ForTest(t))
+	c.proxy.Add(faultproxy.Rule{URL: "/jobs?allowWatchBookmarks", Freeze: true})
+	p := c.start()
+	for edit := range 5 {
+		before := p.metric(cronJobReconciles)
+		c.apply("CronJob", "{namespace: NS, name: once}", fmt.Sprintf("{every: 100000h, history: %d}", edit+1))
+		p.waitForMetricAbove(cronJobReconciles, before)
+	}
+	jobs, err := c.kube.BatchV1().Jobs(c.namespace).List(t.Context(), metav1.ListOptions{})
+	must(t, err)
+	if len(jobs.Items) != 1 {
+		t.Errorf("%d Jobs for one slot, want 1", len(jobs.Items))
+	}
+	if p.metric(`steadwatch_informer_objects{resource="jobs.batch"`) != 0 {
+		t.Error("the watch was not frozen")
+	}
+}
+
+func TestOldJobsAreDeleted(t *testing.T) {
+	c := install(t, plane.ForTest(t))
+	c.start()
+	c.apply("CronJob", "{namespace: NS, name: tick}", "{every: 1s, history: 1}")
+	c.waitFor(jobPath, `"name":"tick-.*"name":"tick-`)
+	c.apply("CronJob", "{namespace: NS, name: tick}", "{every: 100000h, history: 1}")
+	controlplane.Eventually(t, timeout, "one finished Job is left", func() (bool, string) {
+		jobs, err := c.kube.BatchV1().Jobs(c.namespace).List(t.Context(), metav1.ListOptions{})
+		must(t, err)
+		for _, job := range jobs.Items {
+			if job.Status.Succeeded == 0 {
+				c.patch(jobPath+job.Name+"/status", `{"status": {"succeeded": 1}}`)
+			}
+		}
+		return len(jobs.Items) == 1, fmt.Sprint(len(jobs.Items), " Jobs")
+	})
+}
+
+func TestTerminalErrorIsExplainedAndNotRetried(t *testing.T) {
+	c := install(t, plane.ForTest(t))
+	p := c.start()
+	c.apply("CronJob", "{namespace: NS, name: report}", "{every: often}")
+	c.waitFor(eventPath, "InvalidSchedule")
+	p.waitFor(p.debug+c.expand("/debug/explain?kind=cronjob&key=NS/report"), `(?s)^blocked: .*"often".*terminal`)
+	p.waitForMetricAbove(cronJobReconciles, 0)
+	if retries := p.metric(`workqueue_retries_total{name="cronjob"}`); retries != 0 {
+		t.Errorf("%v retries were scheduled, want none", retries)
+	}
+
+	c.apply("CronJob", "{namespace: NS, name: report}", "{every: 100000h}")
+	c.waitFor(cronJobPath+"report", `"active":1`)
+}
+
+func TestClusterScopedOwner(t *testing.T) {
+	c := install(t, plane.ForTest(t))
+	var closeAttempts atomic.Int32
+	c.start(serveBilling(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete && closeAttempts.Add(1) == 1 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	c.apply("Tenant", "{name: acme}", "{namespaces: [NS], pods: 5}")
+	c.waitFor(tenantPath+"acme", "Provisioned")
+
+	t.Log("A namespaced child is recreated, and pruned.")
+	c.delete(quotaPath + "acme")
+	c.waitFor(quotaPath+"acme", `"pods":"5"`)
+	c.apply("Tenant", "{name: acme}", "{namespaces: [], pods: 5}")
+	c.waitFor(quotaPath+"acme", notFound)
+	c.waitFor(tenantPath+"acme", `"observedGeneration":2`)
+
+	t.Log("An undecodable Tenant says so, and is finalized although billing fails once.")
+	const key = "/registry/example.com/tenants/acme"
+	stored, err := c.EtcdGet(t.Context(), key)
+	must(t, err)
+	_, err = c.EtcdPut(t.Context(), key, bytes.Replace(stored, []byte(`"pods":5`), []byte(`"pods":"many"`), 1))
+	must(t, err)
+	c.waitFor(tenantPath+"acme", "kubectl patch tenants.example.com acme.*Undecodable")
+	c.delete(tenantPath + "acme")
+	c.waitFor(tenantPath+"acme", notFound)
+	if closeAttempts.Load() < 2 {
+		t.Error("the account has leaked")
+	}
+}
+
+func TestStandbyTakesOver(t *testing.T) {
+	c := install(t, plane.ForTest(t))
+	leader := c.start("--watch-canary-interval=1s")
+	leader.waitForMetricAbove(isLeader, 0)
+	leader.waitForMetricAbove("steadwatch_canary_last_observed_timestamp_seconds", 0)
+	leader.waitFor(leader.health+"/healthz", "^ok$")
+	standby := c.start()
+	standby.waitFor(standby.health+"/healthz", "^ok$")
+
+	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: web, replicas: 1}")
+	leader.waitForMetricAbove(`steadwatch_reconcile_duration_seconds_count{controller="foo",result="success"}`, 0)
+	if standby.metric(isLeader) != 0 || standby.metric(`workqueue_adds_total{name="foo"}`) != 0 {
+		t.Error("the standby is active")
+	}
+
+	must(t, leader.Signal(syscall.SIGTERM))
+	must(t, leader.wait())
+	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: web, replicas: 4}")
+	c.waitFor(deploymentPath+"web", `"replicas":4`)
+}
+
+func TestSIGTERMFinishesReconcilesAndReleasesTheLease(t *testing.T) {
+	c := install(t, plane.ForTest(t))
+	var called atomic.Bool
+	respond := make(chan struct{})
+	p := c.start(serveBilling(t, func(_ http.ResponseWriter, r *http.Request) {
+		called.Store(true)
+		select {
+		case <-respond:
+		case <-r.Context().Done():
+		}
+	}))
+	c.apply("Tenant", "{name: slow}", "{namespaces: [], pods: 5}")
+	controlplane.Eventually(t, timeout, "a reconcile calls billing", func() (bool, string) { return called.Load(), "idle" })
+
+	must(t, p.Signal(syscall.SIGTERM))
+	p.waitFor(p.health+"/readyz", "shutdown")
+	close(respond)
+	must(t, p.wait())
+	c.waitFor(tenantPath+"slow", "Provisioned")
+	c.waitFor("/apis/coordination.k8s.io/v1/namespaces/platform/leases/platform", `"holderIdentity":""`)
+
+	// Other tests share the control plane.
+	c.patch(tenantPath+"slow", `{"metadata": {"finalizers": null}}`)
+	c.delete(tenantPath + "slow")
+}
+
+// serveBilling starts a billing system, and returns the flag that selects it.
+func serveBilling(t *testing.T, handler http.HandlerFunc) string {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return "--billing-url=" + server.URL
+}

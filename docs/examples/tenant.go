@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+
+	api "example.com/platform/apis/example/v1"
+	listers "example.com/platform/generated/listers/example/v1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
+	"github.com/steadwatch/steadwatch/pkg/controller/finalizer"
+	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+var (
+	tenantKind     = api.SchemeGroupVersion.WithKind("Tenant")
+	tenantResource = api.SchemeGroupVersion.WithResource("tenants")
+	quotaResource  = corev1.SchemeGroupVersion.WithResource("resourcequotas")
+)
+
+// tenantController reconciles a cluster-scoped kind that has namespaced children, and state outside the cluster.
+type tenantController struct {
+	clients
+	tenants listers.TenantLister
+	quotas  *child.Set[*corev1.ResourceQuota]
+}
+
+func (c clients) setUpTenant(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
+	// The billing system cannot be watched, so a periodic resync repairs its drift.
+	tenants := informer.ClusterScoped[*api.Tenant](f, tenantResource, informer.Options{ResyncPeriod: time.Hour})
+	quotas := informer.Namespaced[*corev1.ResourceQuota](f, quotaResource, informer.Options{})
+	tenants.AddEventHandler(queue.EnqueueSelf())
+	quotas.AddEventHandler(queue.EnqueueOwner(tenantKind, tenants.GetIndexer()))
+	return tenantController{
+		clients: c,
+		tenants: listers.NewTenantLister(tenants.GetIndexer()),
+		quotas:  child.NewSet(tenantKind, quotas, c.kube.CoreV1().ResourceQuotas, name),
+	}.reconcile
+}
+
+func (c tenantController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+	client := c.example.ExampleV1().Tenants()
+	tenant, err := c.tenants.Get(key.Name)
+	undecodable, isUndecodable := errors.AsType[*informer.UndecodableError](err)
+	switch {
+	case apierrors.IsNotFound(err):
+		return controller.Result{}, nil
+	case isUndecodable && undecodable.DeletionTimestamp != nil:
+		return controller.Result{}, c.finalize(ctx, undecodable)
+	case isUndecodable:
+		return controller.Result{}, status.ReportUndecodable(ctx, api.Resource("tenants"), client, c.events, undecodable)
+	case err != nil:
+		return controller.Result{}, err
+	case tenant.DeletionTimestamp != nil:
+		return controller.Result{}, c.finalize(ctx, tenant)
+	}
+	// The finalizer comes first, or a deletion right after provisioning would leak the account.
+	if tenant, err = finalizer.Add(ctx, client, tenant, api.BillingFinalizer); err != nil {
+		return controller.Result{}, err
+	}
+
+	state := status.Ready("Provisioned", "the quotas and the account exist")
+	if err = c.provision(ctx, tenant); err != nil {
+		state = status.FromError(err)
+	}
+	changed := tenant.DeepCopy()
+	changed.Status.ObservedGeneration = tenant.Generation
+	status.Set(&changed.Status.Conditions, tenant.Generation, state, status.State{})
+	return controller.Result{}, errors.Join(err, status.Update(ctx, client, c.events, tenant, changed))
+}
+
+func (c tenantController) provision(ctx context.Context, tenant *api.Tenant) error {
+	var keep []*corev1.ResourceQuota
+	for _, namespace := range tenant.Spec.Namespaces {
+		quota, err := c.quotas.Apply(ctx, tenant, tenant.Quota(namespace))
+		if err != nil {
+			return err // keep is incomplete, so do not prune
+		}
+		keep = append(keep, quota)
+	}
+	if err := c.quotas.Prune(ctx, tenant, keep...); err != nil {
+		return err
+	}
+	return c.billing.Open(ctx, tenant.Name)
+}
+
+// finalize needs only metadata, so that an undecodable Tenant can be deleted too.
+func (c tenantController) finalize(ctx context.Context, tenant metav1.Object) error {
+	if !slices.Contains(tenant.GetFinalizers(), api.BillingFinalizer) {
+		return nil
+	}
+	if err := c.billing.Close(ctx, tenant.GetName()); err != nil {
+		return err
+	}
+	return finalizer.Remove(ctx, c.example.ExampleV1().Tenants(), tenant, api.BillingFinalizer)
+}

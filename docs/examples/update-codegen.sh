@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# Regenerates deepcopy, the clientset with its fake, listers and CRDs, with the generators that Steadwatch pins.
+# TOOLS can name a folder that has them already.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")"
+
+if [ -z "${TOOLS:-}" ]; then
+  TOOLS=$(mktemp -d)
+  trap 'rm -rf "$TOOLS"' EXIT
+  GOBIN=$TOOLS go install -C "$(go list -m -f '{{.Dir}}' github.com/steadwatch/steadwatch)/hack/tools" \
+    k8s.io/code-generator/cmd/{deepcopy,client,lister,informer}-gen sigs.k8s.io/controller-tools/cmd/controller-gen
+fi
+
+module=$(go list -m)
+api=$module/apis/example/v1
+rm -rf generated manifests/crd
+"$TOOLS/deepcopy-gen" --output-file zz_generated.deepcopy.go "$api"
+"$TOOLS/client-gen" --clientset-name versioned --input-base '' --input "$api" \
+  --output-dir generated/clientset --output-pkg "$module/generated/clientset"
+"$TOOLS/lister-gen" --output-dir generated/listers --output-pkg "$module/generated/listers" "$api"
+"$TOOLS/controller-gen" crd paths=./apis/... output:crd:dir=manifests/crd
+
+# Only the example in adopt/ needs generated informers. A new controller does not.
+"$TOOLS/informer-gen" --output-dir generated/informers --output-pkg "$module/generated/informers" \
+  --versioned-clientset-package "$module/generated/clientset/versioned" \
+  --listers-package "$module/generated/listers" "$api"
