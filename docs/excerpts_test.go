@@ -1,0 +1,41 @@
+package docs
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// Every block of Go in the tutorials must be quoted from the examples, which are compiled and tested.
+func TestExcerptsMatchTheExamples(t *testing.T) {
+	sources := read(t, "examples/*.go") + read(t, "examples/*/main.go")
+	for _, page := range []string{"embed.md", "pipeline.md"} {
+		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
+		if len(blocks) == 0 {
+			t.Errorf("%s has no Go code", page)
+		}
+		for _, block := range blocks {
+			if !strings.Contains(sources, block[1]) {
+				t.Errorf("%s: no file in examples/ has these lines; copy them again:%s", page, block[1])
+			}
+		}
+	}
+}
+
+// read returns the text of all matching files, without indentation.
+func read(t *testing.T, pattern string) (text string) {
+	files, err := filepath.Glob(pattern)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text += strings.ReplaceAll(string(content), "\t", "")
+	}
+	return text
+}
