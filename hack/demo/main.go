@@ -1,5 +1,6 @@
-// Command demo goes from nothing to a Ready WebApp on a control plane of its own, and says at each step what happens and
-// why. It runs on until Ctrl-C and leaves nothing behind. With -once it ends after the last step.
+// Command demo runs the controller on a control plane of its own. It rolls out a WebApp, then injects two faults and
+// compares the controller with client-go's informer. It runs until Ctrl-C, or with -once until the last step, and
+// leaves nothing behind.
 package main
 
 import (
@@ -11,22 +12,20 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/hack/faultproxy"
 )
 
 func main() {
-	once := flag.Bool("once", false, "end after the last step")
+	once := flag.Bool("once", false, "exit after the last step")
 	flag.Parse()
+	klog.SetLogger(klog.Logger{}) // discards; the demo prints the error of client-go's informer itself
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := run(ctx, *once); err != nil && ctx.Err() == nil {
@@ -36,8 +35,8 @@ func main() {
 }
 
 func run(ctx context.Context, once bool) error {
-	out := &teller{start: time.Now()}
-	out.step("Starting a control plane: etcd, kube-apiserver, controller-manager, scheduler, and kwok, which pretends to be nodes.")
+	out := &narrator{start: time.Now()}
+	out.step("Starting a control plane: etcd, kube-apiserver, controller-manager, scheduler and simulated nodes.")
 	control, err := controlplane.Start(ctx, controlplane.Config{Full: true, Build: true, Out: out})
 	if err != nil {
 		return err
@@ -48,31 +47,41 @@ func run(ctx context.Context, once bool) error {
 			return err
 		}
 	}
+	proxy, err := faultproxy.Start(control.Config())
+	if err != nil {
+		return err
+	}
+	defer proxy.Close()
 
 	out.step("Starting the controller. Watch it at work: http://localhost:8082")
-	controller, err := startController(control)
+	controller, err := startController(control, proxy.Config())
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	ended := make(chan struct{})
+	exited := make(chan struct{})
 	go func() {
-		defer close(ended)
-		cancel(fmt.Errorf("the controller has ended: %v", controller.Wait()))
+		defer close(exited)
+		cancel(fmt.Errorf("the controller has exited: %v", controller.Wait()))
 	}()
 	defer func() {
 		_ = controller.Process.Signal(syscall.SIGTERM)
-		<-ended
+		<-exited
 	}()
-	if err := tell(ctx, control, out); err != nil {
-		log, _ := os.ReadFile(logFile(control))
-		return fmt.Errorf("%w; the controller has logged:\n%s", err, log)
+	d := newDemo(control, proxy, out)
+	for _, act := range []func(context.Context) error{d.rollOut, d.storeUndecodable, d.applyFix, d.freezeWatches} {
+		if err := act(ctx); err != nil {
+			log, _ := os.ReadFile(logFile(control))
+			return fmt.Errorf("%w; the controller has logged:\n%s", err, log)
+		}
 	}
 	if once {
 		return nil
 	}
 
-	out.step(`Done. Everything runs on until Ctrl-C. The live page is at http://localhost:8082. Now break something, in another terminal in this folder:
+	out.step(`Done. Everything keeps running until Ctrl-C. The live page is at http://localhost:8082.
+
+  Now break something yourself, in another terminal in this folder:
 
       export KUBECONFIG=` + control.KubeconfigFile() + `
       kubectl -n prod delete configmap payments-config
@@ -89,16 +98,20 @@ func run(ctx context.Context, once bool) error {
 }
 
 // startController runs the controller, which make has compiled. It logs to a file beside the control plane's logs.
-func startController(control *controlplane.ControlPlane) (*exec.Cmd, error) {
+func startController(control *controlplane.ControlPlane, config *rest.Config) (*exec.Cmd, error) {
+	kubeconfig := filepath.Join(control.Dir(), "controller.kubeconfig")
+	if err := control.WriteKubeconfig(kubeconfig, config); err != nil {
+		return nil, err
+	}
 	log, err := os.Create(logFile(control))
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
-	controller := exec.Command("bin/controller", "--kubeconfig", control.KubeconfigFile(), "--leader-election-namespace=steadwatch-system",
+	controller := exec.Command("bin/controller", "--kubeconfig", kubeconfig, "--leader-election-namespace=steadwatch-system",
 		"--health-probe-bind-address=", "--metrics-bind-address=", "-v=2")
 	controller.Stdout, controller.Stderr = log, log
-	controller.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for us, who end it in order
+	controller.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // on Ctrl-C, run stops it before the control plane
 	return controller, controller.Start()
 }
 
@@ -106,93 +119,38 @@ func logFile(control *controlplane.ControlPlane) string {
 	return filepath.Join(control.Dir(), "controller.log")
 }
 
-// tell shows what becomes of a WebApp.
-func tell(ctx context.Context, control *controlplane.ControlPlane, out *teller) error {
-	kube, err1 := kubernetes.NewForConfig(control.Config())
-	clients, err2 := versioned.NewForConfig(control.Config())
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
-	apps, configMaps := clients.PlatformV1alpha1().WebApps("prod"), kube.CoreV1().ConfigMaps("prod")
-	until := func(ready metav1.ConditionStatus, reason string) error {
-		return out.until(ctx, func() (string, bool, error) {
-			app, err := apps.Get(ctx, "payments", metav1.GetOptions{})
-			if err != nil {
-				return "", false, err
-			}
-			c := meta.FindStatusCondition(app.Status.Conditions, "Ready")
-			if c == nil {
-				return "no status yet", false, nil
-			}
-			return fmt.Sprintf("Ready=%s %s: %s", c.Status, c.Reason, c.Message), c.Status == ready && strings.HasPrefix(c.Reason, reason), nil
-		})
-	}
-
-	out.step("Applying the WebApp payments before the ConfigMap that it refers to. That is no error, but a state to show.")
-	if err := control.Apply(ctx, []byte("apiVersion: v1\nkind: Namespace\nmetadata: {name: prod}")); err != nil {
-		return err
-	}
-	if err := control.ApplyFile(ctx, "manifests/samples/webapp.yaml"); err != nil {
-		return err
-	}
-	if err := until(metav1.ConditionFalse, "ConfigMapMissing"); err != nil {
-		return err
-	}
-
-	out.step("Creating the ConfigMap. Nobody touches the WebApp: an index finds it by the ConfigMap's name.")
-	if err := control.ApplyFile(ctx, "manifests/samples/configmap.yaml"); err != nil {
-		return err
-	}
-	if err := until(metav1.ConditionTrue, "Available"); err != nil {
-		return err
-	}
-
-	out.step("Changing the ConfigMap. Its hash is in the pod template, so the pods are replaced.")
-	patch := []byte(`{"data": {"LOG_LEVEL": "debug"}}`)
-	if _, err := configMaps.Patch(ctx, "payments-config", types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
-		return err
-	}
-	if err := until(metav1.ConditionFalse, "RollingOut"); err != nil {
-		return err
-	}
-	return until(metav1.ConditionTrue, "Available")
-}
-
-// teller prints what happens, with the seconds since the start.
-type teller struct {
+// narrator prints what happens, with the seconds since the start.
+type narrator struct {
 	start time.Time
-	last  string // answer
+	last  string // the state that was printed last
 }
 
-func (t *teller) step(text string) {
-	fmt.Printf("\n%5.1f s  %s\n", time.Since(t.start).Seconds(), text)
+func (n *narrator) step(text string) {
+	fmt.Printf("\n%5.1f s  %s\n", time.Since(n.start).Seconds(), text)
 }
 
-// Write is for the control plane's own progress.
-func (t *teller) Write(p []byte) (int, error) {
-	fmt.Printf("%5.1f s    %s", time.Since(t.start).Seconds(), p)
+// Write prints a line that belongs to the current step.
+func (n *narrator) Write(p []byte) (int, error) {
+	fmt.Printf("%5.1f s    %s", time.Since(n.start).Seconds(), p)
 	return len(p), nil
 }
 
-// until asks for a minute at most, and prints each new answer.
-func (t *teller) until(ctx context.Context, ask func() (answer string, done bool, err error)) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("nothing more has happened for a minute"))
+// until polls for at most 3 minutes, and prints each new state that is not empty.
+func (n *narrator) until(ctx context.Context, poll func() (state string, done bool)) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Minute, errors.New("timed out"))
 	defer cancel()
 	for {
-		answer, done, err := ask()
-		if err != nil {
-			answer = err.Error()
-		}
-		if answer != t.last {
-			fmt.Fprintln(t, answer)
-			t.last = answer
+		state, done := poll()
+		if state != "" && state != n.last {
+			fmt.Fprintln(n, state)
+			n.last = state
 		}
 		if done {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%w, last seen: %s", context.Cause(ctx), t.last)
+			return fmt.Errorf("%w, last state: %s", context.Cause(ctx), n.last)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
