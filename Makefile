@@ -12,7 +12,7 @@ build: ## compile bin/controller
 	go build -o bin/controller ./cmd/controller
 
 .PHONY: demo
-demo: ## from nothing to a Ready WebApp on a control plane of its own; Ctrl-C cleans up
+demo: ## a rollout and two faults, beside client-go, on a local control plane; Ctrl-C cleans up
 	go build -o bin/ ./cmd/controller ./hack/demo && bin/demo
 
 .PHONY: test
@@ -41,6 +41,10 @@ verify: ## format, vet, staticcheck, imports, generated files, manifests; prints
 .PHONY: generate
 generate: ## deepcopy, clientset, apply configurations, CRDs
 	hack/update-codegen.sh
+
+.PHONY: queue-plot
+queue-plot: ## draw docs/queue.png: recovery after an outage, beside client-go
+	go test -C hack/controller-runtime -count=1 -vet=off -v ./recovery -plot "$(CURDIR)/docs/queue.png"
 
 .PHONY: up
 up: ## start a control plane in .run/ and leave it running
