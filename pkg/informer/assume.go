@@ -14,19 +14,21 @@ import (
 //
 // Readers consult it before the store, which may catch up in between.
 type assumeCache struct {
-	mu      sync.Mutex
-	objects cache.Indexer // has the same indexes as the store
+	mu       sync.Mutex
+	objects  cache.Indexer // has the same indexes as the store
+	prunedAt string        // the resourceVersion of the store at the last prune
 }
 
-// add assumes an object, unless a newer version is assumed already.
+// add assumes an object, unless a newer version is known already.
 func (a *assumeCache) add(store cache.Store, o Object) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.prune(store)
 	previous, found, _ := a.objects.Get(o)
-	if !found || !isOlder(o.GetResourceVersion(), previous.(Object).GetResourceVersion()) {
+	isLatest := !found || !isOlder(o.GetResourceVersion(), previous.(Object).GetResourceVersion())
+	if isLatest && !hasCaughtUp(store, o) {
 		_ = a.objects.Add(o)
 	}
-	a.prune(store)
 }
 
 // get returns the newest known item for a key, or nil.
@@ -55,6 +57,11 @@ func (a *assumeCache) list(store cache.Indexer, query func(cache.Indexer) ([]any
 
 // prune drops what the store has caught up with. The caller holds mu.
 func (a *assumeCache) prune(store cache.Store) {
+	version := store.LastStoreSyncResourceVersion()
+	if version == a.prunedAt {
+		return // or each write during a silent watch would scan all earlier ones
+	}
+	a.prunedAt = version
 	for _, item := range a.objects.List() {
 		if hasCaughtUp(store, item.(Object)) {
 			_ = a.objects.Delete(item)
@@ -88,8 +95,8 @@ func hasCaughtUp(store cache.Store, assumed Object) bool {
 	return !found || item.(Object).GetUID() != assumed.GetUID() || item.(Object).GetDeletionTimestamp() != nil
 }
 
-// isOlder is false if the versions are not comparable.
+// isOlder compares resourceVersions. The empty one of a store that has not synced is the oldest.
 func isOlder(version, than string) bool {
 	order, err := resourceversion.CompareResourceVersion(version, than)
-	return err == nil && order < 0
+	return err == nil && order < 0 || version == "" && than != ""
 }

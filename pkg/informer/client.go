@@ -32,7 +32,7 @@ const (
 	firstPageSize = 10
 	maxPageSize   = 50_000
 	maxPageGrowth = 50
-	pageDuration  = 10 * time.Second
+	pageDuration  = 30 * time.Second
 
 	readBufferSize = 32 << 10
 )
@@ -139,13 +139,14 @@ func (c client) get(ctx context.Context, o metav1.ListOptions) (io.ReadCloser, e
 		SetHeader("Accept", accept).VersionedParams(&o, metav1.ParameterCodec).Stream(ctx)
 }
 
-// list returns the current objects, each passed through transform. It calls onError for every failed request, and
-// retries with backoff until ctx is canceled.
+// list returns the current objects, each passed through transform. limit is the size of the first page. It
+// calls onError for every failed request, and retries with backoff until ctx is canceled.
 //
 // It never names a resourceVersion: the one that the Reflector knows may be from before a restore of etcd.
-func (c client) list(ctx context.Context, transform func(Object) Object, onError func(error)) (*internalversion.List, error) {
+func (c client) list(ctx context.Context, limit int64, transform func(Object) Object,
+	onError func(error)) (*internalversion.List, error) {
 	list := &internalversion.List{}
-	limit, delay := int64(firstPageSize), baseRetryDelay
+	delay := baseRetryDelay
 	for {
 		start := time.Now()
 		page, err := c.listPage(ctx, metav1.ListOptions{Limit: limit, Continue: list.Continue}, transform)
@@ -161,8 +162,10 @@ func (c client) list(ctx context.Context, transform func(Object) Object, onError
 		}
 
 		onError(err)
-		if isAPIError(err) && !apierrors.IsTooManyRequests(err) {
-			list = &internalversion.List{} // start over: the continue token may have expired
+		// Start over if the continue token has expired, or keeps being rejected, as after a restore of etcd.
+		rejected := delay == maxRetryDelay && isAPIError(err) && !apierrors.IsTooManyRequests(err)
+		if apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || rejected {
+			list = &internalversion.List{}
 		}
 		if received := int64(len(page.Items)); received > 0 || apierrors.IsTimeout(err) {
 			limit = max(received*3/4, 1) // the page may have taken too long

@@ -70,7 +70,8 @@ func (i *Informer) countMissedEvents(ctx context.Context) int {
 func (i *Informer) staleObjects(ctx context.Context) map[cache.ObjectName]string {
 	metadataClient := i.source.client
 	metadataClient.objectType = metadataType
-	live, err := metadataClient.list(ctx, nameAndVersion, func(err error) {
+	limit := int64(2*len(i.store.ListKeys()) + firstPageSize) // one page: older API servers read further ones from etcd
+	live, err := metadataClient.list(ctx, limit, nameAndVersion, func(err error) {
 		klog.FromContext(ctx).V(2).Info("Cannot list for the consistency check", "err", err)
 	})
 	if err != nil || live.ResourceVersion == "" { // canceled, or a resource that is computed for each request

@@ -96,3 +96,15 @@ func TestCheckMemory(t *testing.T) {
 		t.Errorf("%d objects with %d MiB of heap", len(stale), peak.Load()>>20)
 	}
 }
+
+func TestStatusOfErrorEvent(t *testing.T) {
+	a := newAPI(t, func(n int) string {
+		if n > 1 {
+			<-t.Context().Done()
+		}
+		return widgetList(10)
+	})
+	i := start[*Widget](t, a.config(), widgets, Options{})
+	a.frames <- event("ERROR", `{"kind":"Status","status":"Failure","message":"conversion webhook failed","code":500}`)
+	eventually(t, "the error", func() bool { return i.Status().Error == "conversion webhook failed" })
+}

@@ -16,7 +16,7 @@
 //	json.go, protobuf.go    split a response into objects
 //	decode.go               decodes one object, or returns an UndecodableError
 //	listwatch.go            hands either to client-go's Reflector, and so to its FIFO and store
-//	indexer.go              presents the store to listers, overlaid with this process's writes (writes.go)
+//	indexer.go              presents the store to listers, overlaid with this process's writes (writes.go, assume.go)
 //	callbacks.go            presents the store to event handlers and index functions
 //	consistency.go          compares the store with the API server
 //

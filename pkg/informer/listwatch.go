@@ -3,9 +3,9 @@ package informer
 import (
 	"bufio"
 	"context"
-	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +45,9 @@ type listWatch struct {
 	mu sync.Mutex
 	// delivered has the latest item for each key. It is the source of last good versions, because the store lags behind.
 	delivered map[cache.ObjectName]Object
+	// unlisted has the objects that this process wrote, and that were deleted before a watch or list delivered them.
+	// Listers have returned them, so handlers must learn of the deletion. The next watch starts with that.
+	unlisted  []Object
 	stopWatch context.CancelFunc
 }
 
@@ -68,7 +71,7 @@ func (l *listWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
 func (l *listWatch) relist(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
 	earlierWrites := l.assumed.objects.List()
-	list, err := l.list(ctx, l.transform, func(err error) { l.recordRequest(ctx, err) })
+	list, err := l.list(ctx, firstPageSize, l.transform, func(err error) { l.recordRequest(ctx, err) })
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +87,24 @@ func (l *listWatch) relist(ctx context.Context, _ metav1.ListOptions) (runtime.O
 	for _, item := range list.Items {
 		l.remember(ctx, item.(Object), previous)
 	}
+	for _, item := range earlierWrites {
+		l.unlisted = append(l.unlisted, item.(Object))
+	}
+	l.unlisted = slices.DeleteFunc(l.unlisted, func(o Object) bool {
+		key := cache.MetaObjectToName(o)
+		return previous[key] != nil || l.delivered[key] != nil
+	})
 	return list, nil
+}
+
+// popUnlisted returns a copy of the next unlisted object, or nil.
+func (l *listWatch) popUnlisted() (o Object) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.unlisted) > 0 {
+		o, l.unlisted = l.unlisted[0].DeepCopyObject().(Object), l.unlisted[1:]
+	}
+	return o
 }
 
 // remember records an object that is about to be delivered. The caller holds mu.
@@ -145,7 +165,7 @@ func (l *listWatch) watch(ctx context.Context, o metav1.ListOptions) (watch.Inte
 		}
 		l.recordRequest(ctx, err)
 		if err == nil {
-			decoder := &eventDecoder{ctx: ctx, source: l, body: body, reader: bufio.NewReader(body)}
+			decoder := &eventDecoder{ctx: ctx, source: l, from: o.ResourceVersion, body: body, reader: bufio.NewReader(body)}
 			reporter := apierrors.NewClientErrorReporter(http.StatusInternalServerError, http.MethodGet, "ClientWatchDecoding")
 			return watch.NewStreamWatcherWithLogger(klog.FromContext(ctx), decoder, reporter), nil
 		}
@@ -191,6 +211,7 @@ func (l *listWatch) isCRDNotInstalled(err error) bool {
 type eventDecoder struct {
 	ctx    context.Context
 	source *listWatch
+	from   string // the resourceVersion at which it starts
 	body   io.Closer
 	reader *bufio.Reader
 }
@@ -198,20 +219,25 @@ type eventDecoder struct {
 func (d *eventDecoder) Close() { d.body.Close() }
 
 func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
+	l := d.source
+	if o := l.popUnlisted(); o != nil {
+		o.SetResourceVersion(d.from)
+		return watch.Deleted, o, nil
+	}
 	encoding := detectEncoding(d.reader)
 	eventType, raw, err := encoding.readEvent(d.reader)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = io.EOF // the next watch delivers the whole event
-	}
 	if err != nil {
-		return "", nil, err
+		return "", nil, err // after an EOF within an event, the next watch delivers it again
 	}
 	if eventType == watch.Error {
 		status := &metav1.Status{}
-		return watch.Error, status, encoding.unmarshal(raw, status)
+		err := encoding.unmarshal(raw, status)
+		if status.Code != http.StatusGone { // which is the routine request for a relist
+			l.recordRequest(d.ctx, apierrors.FromObject(status))
+		}
+		return watch.Error, status, err
 	}
 
-	l := d.source
 	l.lastWatchActivity.touch()
 	l.lastConfirmed.touch()
 	o := l.decode(encoding, raw)

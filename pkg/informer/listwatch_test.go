@@ -1,13 +1,19 @@
 package informer
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
+	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 )
 
@@ -220,4 +226,23 @@ func TestLateEvent(t *testing.T) {
 	eventually(t, "sync", i.HasSynced)
 	a.frames <- expired + event("ADDED", widget("b", "u", 11, validSpec))
 	eventually(t, "relist", func() bool { return i.LastSyncResourceVersion() == "100" })
+}
+
+// Time spent in the API server's queue must not keep pages small, or a large list outlasts its continue token.
+func TestPagesGrowOnSlowServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := newClient(&rest.Config{Transport: roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+			time.Sleep(12 * time.Second)
+			body := `{"metadata":{"resourceVersion":"1","continue":"more"}}`
+			if limit, _ := strconv.Atoi(r.URL.Query().Get("limit")); limit > 10_000 {
+				body = widgetList(1)
+			}
+			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, r.Context().Err()
+		})}, widgets, &Widget{}, Options{})
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		defer cancel()
+		if _, err := c.list(ctx, firstPageSize, unchanged, func(error) {}); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -96,7 +96,8 @@ func lastGood(item any) any {
 	return item
 }
 
-// metadataOnly returns what Options.NotifyUndecodable promises to event handlers.
+// metadataOnly returns what Options.NotifyUndecodable promises to event handlers. The annotation also makes the
+// update visible to a handler that ignores changes of the status.
 func (c client) metadataOnly(item any) any {
 	u, ok := item.(*UndecodableError)
 	if !ok {

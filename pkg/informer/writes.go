@@ -24,7 +24,8 @@ import (
 // is true.
 //
 // Only the watch reports a write whose response was lost, a DeleteCollection, a write through another subresource,
-// API version or a metadata client, and an object that leaves a selector or enters a field selector.
+// API version or a metadata client, and an object that leaves a selector or enters a field selector. The same goes
+// for the removal of the last finalizer, and for a protobuf response to an unstructured informer.
 func (f *Factory) ClientConfig() *rest.Config {
 	config := rest.CopyConfig(f.root.config)
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
