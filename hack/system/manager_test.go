@@ -65,6 +65,7 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 			return controller.Result{}, nil
 		}
 	})
+	m.AddTask(func(context.Context) error { reconciled <- "task"; return nil })
 	w.createConfigMaps(1, "")
 	other.createConfigMaps(1, "")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -77,7 +78,7 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 		t.Error("reconciled before the caches have synced")
 	}
 	allowed.Store(true)
-	<-reconciled
+	eventually(t, "the other namespace and the task", func() bool { return len(reconciled) == 2 })
 	cancel()
 	if err := <-result; err == nil || w.leader() == "" {
 		t.Error(err, w.leader())
