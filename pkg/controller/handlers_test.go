@@ -14,9 +14,9 @@ import (
 func enqueued(handler func(*Queue) cache.ResourceEventHandler, update func(*metav1.ObjectMeta)) string {
 	q := NewQueue("x", Options{})
 	defer q.ShutDown()
-	before := metav1.ObjectMeta{Namespace: "a", Name: "x", Generation: 1, ResourceVersion: "1"}
+	before := metav1.ObjectMeta{Namespace: "a", Name: "x", Generation: 1, ResourceVersion: "5"}
 	after := before
-	after.ResourceVersion = "2"
+	after.ResourceVersion = "6"
 	update(&after)
 	handler(q).OnUpdate(&before, &after)
 	var keys []string
@@ -44,7 +44,8 @@ func TestHandlers(t *testing.T) {
 	for _, c := range []struct{ reason, got, want string }{
 		{"a status update", enqueued(self, func(*meta) {}), ""},
 		{"a new spec", enqueued(self, func(o *meta) { o.Generation++ }), "a/x High"},
-		{"a resync", enqueued(self, func(o *meta) { o.ResourceVersion = "1" }), "a/x Low"},
+		{"a resync", enqueued(self, func(o *meta) { o.ResourceVersion = "5" }), "a/x Low"},
+		{"a restore of etcd", enqueued(self, func(o *meta) { o.ResourceVersion = "4" }), "a/x High"},
 		{"a new owner reference", enqueued(self, ownedBy("o", kind)), "a/x High"},
 		{"a deletion", enqueued(self, func(o *meta) { o.DeletionTimestamp = new(metav1.Now()) }), "a/x High"},
 		{"an owner with another name", enqueued(owner, ownedBy("namespaced", kind)), "a/namespaced Normal"},

@@ -180,7 +180,7 @@ func (q *priorityQueue) Len() int {
 func (q *priorityQueue) Pop() cache.ObjectName {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	priority := q.nextPriority()
+	priority := q.pickPriority()
 	for {
 		if e := q.entries[q.levels[priority].pop()]; e != nil && e.State == Queued && e.Priority == priority {
 			q.levels[priority].length--
@@ -191,9 +191,9 @@ func (q *priorityQueue) Pop() cache.ObjectName {
 	}
 }
 
-// nextPriority is a smooth weighted round-robin: each level with keys earns its share, and the one with the most
+// pickPriority is a smooth weighted round-robin: each level with keys earns its share, and the one with the most
 // credit is served and pays what all have earned.
-func (q *priorityQueue) nextPriority() Priority {
+func (q *priorityQueue) pickPriority() Priority {
 	var next Priority
 	earned := 0
 	for priority := High; priority >= Low; priority-- {
