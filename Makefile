@@ -25,8 +25,9 @@ test-long: ## what takes minutes by nature: the controller under every fault
 	cd hack/controller-runtime && go test -v -tags long -run TestFrozen .
 
 .PHONY: compare
-compare: ## measure it beside client-go and controller-runtime
-	cd hack/controller-runtime && go run ./compare
+compare: build ## benchmarks beside client-go and controller-runtime; ARGS=-h lists the flags
+	cd hack/controller-runtime && go build -o ../../bin/ ./compare/...
+	bin/compare $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## fuzz the informer's list and watch decoders, each for FUZZTIME (7m)

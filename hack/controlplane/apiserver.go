@@ -127,3 +127,6 @@ func (c *ControlPlane) WriteKubeconfig(file string, config *rest.Config) error {
 	kubeconfig.AuthInfos[name] = &clientcmdapi.AuthInfo{Token: config.BearerToken}
 	return clientcmd.WriteToFile(*kubeconfig, file)
 }
+
+// APIServerPID is the process ID of kube-apiserver. It changes with Restore, and must not be called during one.
+func (c *ControlPlane) APIServerPID() int { return c.apiServer.cmd.Process.Pid }
