@@ -237,7 +237,7 @@ func TestFightOverAFieldSettles(t *testing.T) {
 	})
 	start := time.Now()
 	w.written()
-	for ; time.Since(start) < 15*time.Second; time.Sleep(50 * time.Millisecond) {
+	for ; time.Since(start) < 20*time.Second; time.Sleep(50 * time.Millisecond) {
 		scale()
 	}
 	writes := strings.Split(w.written(), ", ")

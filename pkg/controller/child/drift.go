@@ -17,7 +17,7 @@ import (
 // The token bucket for the reverts of one field of one child.
 const (
 	revertBurst    = 5
-	revertInterval = 5 * time.Second
+	revertInterval = 15 * time.Second
 )
 
 // revert overwrites a child of which another writer has changed field, unless that has happened too often. Two
