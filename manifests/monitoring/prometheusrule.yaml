@@ -23,7 +23,7 @@ spec:
             0 * last_over_time(leader_election_master_status{shard!=""}[1d])
             and on (namespace, shard) label_replace(steadwatch_shard_objects > 0, "shard", "$1", "object_shard", "(.*)"))
         ) == 0
-        or absent_over_time(steadwatch_build_info[1d])
+        or on () absent(steadwatch_build_info)
       for: 5m
       labels:
         severity: critical

@@ -192,3 +192,13 @@ tests:
     - {labels: '{alertname="SteadwatchObjectsFailing", severity="warning", namespace="system"}', value: 1}
     - {labels: '{alertname="SteadwatchQueueBacklog", severity="warning"}', value: 1}
     - {labels: '{alertname="SteadwatchReconcileStuck", severity="warning"}', value: 1}
+
+- name: the only shard has vanished
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a", shard="blue"}', values: 1x10 stale}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchNoLeader", severity="critical"}', value: 1}
