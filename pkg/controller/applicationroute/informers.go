@@ -13,6 +13,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -102,6 +103,7 @@ func trimMetadata(o informer.Object) {
 // trimChild keeps only the identity of an HTTPRoute or ListenerSet that no ApplicationRoute controls.
 func trimChild(o informer.Object) {
 	if ref := metav1.GetControllerOfNoCopy(o); ref != nil && ref.Kind == kind.Kind {
+		child.TrimMetadata(o)
 		return
 	}
 	trimMetadata(o)
