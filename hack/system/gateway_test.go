@@ -17,6 +17,7 @@ import (
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 // createGateway creates a programmed Gateway in the namespace gateways, and a GatewayClass of the same name.
@@ -105,6 +106,38 @@ func TestRouteStatusFollowsTheGateway(t *testing.T) {
 	})
 	w.must(w.gatewayAPI().GatewayClasses().Delete(t.Context(), "public", metav1.DeleteOptions{}))
 	w.routeIs("False GatewayClassMissing", kstatus.InProgressStatus)
+}
+
+func TestRouteMovesToAnotherShard(t *testing.T) {
+	w := newWorld(t)
+	w.stop()
+	p := w.run(w.control.KubeconfigFile())
+	explanation := "http://" + p.debug + "/debug/explain?kind=applicationroute&key=" + w.ns + "/web"
+	move := func(shard, spec string) {
+		patch := fmt.Appendf(nil, `{"metadata": {"labels": {%q: %s}}, "spec": %s}`, informer.ShardLabel, shard, spec)
+		_, err := w.applicationRoutes().Patch(t.Context(), "web", types.MergePatchType, patch, metav1.PatchOptions{})
+		w.must(err)
+	}
+	w.createService("shop", 80)
+	w.createRoute("web", "", "shop")
+	w.gatewaySays(accepted, "", "")
+	w.routeCondition("Ready", "True Accepted")
+
+	move(`"blue"`, `{"tlsSecret": "tls"}`)
+	w.responds(explanation, `blocked: it belongs to shard "blue", which is not running`)
+	w.run(w.control.KubeconfigFile(), "--shard=blue")
+	w.responds(explanation, `unknown: it belongs to shard "blue", whose leader is `)
+	w.routeCondition("Ready", "False WaitingForGateway")
+	w.httpRoute("in the new shard, with an unchanged spec", func(r *gatewayv1.HTTPRoute) bool {
+		return r.Labels[informer.ShardLabel] == "blue" && r.Generation == 1
+	})
+
+	move("null", `{"tlsSecret": null}`)
+	w.routeCondition("Ready", "True Accepted")
+	eventually(t, "the other shard's ListenerSet to be pruned", func() bool {
+		sets, err := w.gatewayAPI().ListenerSets(w.ns).List(t.Context(), metav1.ListOptions{})
+		return err == nil && len(sets.Items) == 0
+	})
 }
 
 // responds waits until the response from url contains want, and returns it.
