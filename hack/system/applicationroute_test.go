@@ -69,6 +69,9 @@ func (w *world) createSecret(name string) {
 // cached waits until the controllers know an object, so that the next one does not find it missing at first.
 func (w *world) cached(resource, name string) {
 	w.Helper()
+	if w.informers == nil { // no controllers run in this process
+		return
+	}
 	w.eventually(name+" to be cached", func() string {
 		for _, i := range w.shown[1].Informers {
 			if _, cached, _ := i.GetStore().GetByKey(w.ns + "/" + name); i.String() == resource && !cached {
@@ -400,7 +403,7 @@ func TestRouteChildrenOfOthers(t *testing.T) {
 	w.must(err)
 	w.createService("shop", 80)
 	w.createRoute("web", "", "shop")
-	if message := w.routeCondition("Degraded", "True AlreadyExists"); !strings.Contains(message, "controlled by nobody") {
+	if message := w.routeCondition("Degraded", "True AlreadyExists"); !strings.Contains(message, "controlled by no controller") {
 		t.Error(message)
 	}
 	w.httpRoute("untouched", func(r *gatewayv1.HTTPRoute) bool { return r.ResourceVersion == foreign.ResourceVersion })
