@@ -14,10 +14,7 @@ const alertsFile = "../../manifests/monitoring/prometheusrule.yaml"
 
 // testRules has promtool check the alerts and run test cases on them.
 func testRules(t *testing.T, cases string) {
-	promtool, err := exec.LookPath("promtool")
-	if err != nil && os.Getenv("CI") != "true" {
-		t.Skip(err)
-	}
+	promtool := tool(t, "promtool")
 	text := read(t, alertsFile)
 	command := regexp.MustCompile(`#   (sed .*) >`).FindStringSubmatch(text)[1] // as people are told there
 	if !strings.Contains(read(t, "../../docs/operate.md"), command) {

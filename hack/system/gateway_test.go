@@ -77,7 +77,7 @@ func TestRouteStatusFollowsTheGateway(t *testing.T) {
 		return strings.TrimPrefix(fmt.Sprint(route.Status.ObservedGeneration), "-1")
 	})
 	w.routeIs("", kstatus.InProgressStatus)
-	w.runInstalled()
+	w.runInstalled("steadwatch")
 	w.routeIs("False ServiceMissing", kstatus.InProgressStatus)
 	w.createService("shop", 80)
 	w.routeIs("False WaitingForGateway", kstatus.InProgressStatus)

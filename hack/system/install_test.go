@@ -2,7 +2,6 @@ package system
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -35,7 +34,7 @@ func TestInstall(t *testing.T) {
 			w := &world{T: t, control: control, ns: x.namespace, kube: kubernetes.NewForConfigOrDie(control.Config()),
 				apps: versioned.NewForConfigOrDie(control.Config()).PlatformV1alpha1().WebApps(x.namespace)}
 			w.install(x.resource, x.component)
-			p := w.runInstalled()
+			p := w.runInstalled("steadwatch")
 			w.tryEverything(p, x.component != "")
 
 			metrics := get("http://" + p.metrics + "/metrics")
@@ -79,27 +78,14 @@ func (w *world) install(resource, component string) {
 			w.must(err)
 		}
 	}
-	dir := w.TempDir()
-	root, err := filepath.Abs("../..")
-	w.must(err)
-	root, err = filepath.Rel(dir, root) // kustomize takes no absolute path
-	w.must(err)
-	kustomization := fmt.Sprintf("resources: [%s/%s]\n", root, resource)
-	if component != "" {
-		kustomization += fmt.Sprintf("components: [%s/%s]\n", root, component)
-	}
-	w.must(os.WriteFile(filepath.Join(dir, "kustomization.yaml"), []byte(kustomization), 0o600))
-	kustomize := exec.Command("go", "tool", "-modfile=../tools/go.mod", "kustomize", "build", dir)
-	objects, err := kustomize.Output()
-	w.must(err)
-	w.must(w.control.Apply(w.Context(), objects))
+	w.must(w.control.Apply(w.Context(), kustomize(w.T, fmt.Sprintf("{resources: [%s], components: [%s]}", resource, component))))
 }
 
-// runInstalled runs the binary as the Deployment would.
-func (w *world) runInstalled() *process {
+// runInstalled runs the binary as the named Deployment would.
+func (w *world) runInstalled(name string) *process {
 	w.Helper()
 	const namespace = "steadwatch-system"
-	deployment, err := w.kube.AppsV1().Deployments(namespace).Get(w.Context(), "steadwatch", metav1.GetOptions{})
+	deployment, err := w.kube.AppsV1().Deployments(namespace).Get(w.Context(), name, metav1.GetOptions{})
 	w.must(err)
 	pod := deployment.Spec.Template.Spec
 	credentials, err := w.control.ServiceAccountConfig(w.Context(), namespace, pod.ServiceAccountName)

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -17,7 +19,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 )
 
-// go test ./hack/system -run TestPage -update
+// go test -C hack/system -run TestPage -update
 var update = flag.Bool("update", false, "have TestPage make the pictures of docs, and record docs/pipeline.html")
 
 // TestPage has the live page of the real binary in a real browser.
@@ -34,7 +36,7 @@ func TestPage(t *testing.T) {
 	w.arrange()
 	page := "http://" + p.debug + "/"
 	b.show(1360, 850, "light")
-	b.call("Page.navigate", map[string]any{"url": page + "#prod/payments"}, nil)
+	perform(b, chromedp.Navigate(page+"#prod/payments"))
 	b.until("what is asked for", "document.querySelector('aside')?.innerText.startsWith('prod/payments has converged')")
 
 	w.rollOutAnew("prod/payments")
@@ -43,11 +45,11 @@ func TestPage(t *testing.T) {
 	t.Logf("a change is on its way after %v", time.Since(began))
 
 	for b.eval("document.activeElement.hash") != "#shop/cart" {
-		b.press("Tab")
+		perform(b, chromedp.KeyEvent(kb.Tab))
 	}
 	b.eval("document.querySelector('input').value = 'shop/'") // The others go, and the focus stays.
 	b.until("a shorter list", "document.querySelector('#found').children.length < 10")
-	b.press("Enter")
+	perform(b, chromedp.KeyEvent(kb.Enter))
 	b.until("what is chosen by keyboard", `document.querySelector('aside').innerText.startsWith('shop/cart is blocked\npod cart-')`)
 
 	if *update {
@@ -65,8 +67,11 @@ func TestPage(t *testing.T) {
 	if got := b.eval("document.scrollingElement.scrollWidth"); got != "390" {
 		t.Errorf("%s pixels wide on a phone", got)
 	}
-	for _, url := range b.requested {
-		if !strings.HasPrefix(url, page) && !strings.HasPrefix(url, "data:") {
+	if _, found := b.requested.Load(page); !found {
+		t.Error("the browser's requests were not recorded")
+	}
+	for key := range b.requested.Range {
+		if url := key.(string); !strings.HasPrefix(url, page) && !strings.HasPrefix(url, "data:") {
 			t.Errorf("the page asks %s", url)
 		}
 	}

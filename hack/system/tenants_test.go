@@ -43,7 +43,7 @@ func TestAlertsOfAMissingNamespace(t *testing.T) {
 	w.createRoute("web", "", "shop")
 	w.create()
 	w.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
-	p := w.runInstalled()
+	p := w.runInstalled("steadwatch")
 	eventually(t, "readiness", func() bool {
 		response, err := http.Get("http://" + p.health + "/readyz")
 		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK

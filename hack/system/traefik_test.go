@@ -29,7 +29,7 @@ func TestTraefik(t *testing.T) {
 	w.startTraefik(traefik, plain, secure)
 	w.startBackend("blue")
 	w.startBackend("green")
-	w.runInstalled()
+	w.runInstalled("steadwatch")
 
 	const host = "shop.example.com"
 	certificate, key, err := cert.GenerateSelfSignedCertKey(host, nil, nil)

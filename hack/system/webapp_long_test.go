@@ -35,7 +35,7 @@ apiVersion: v1
 kind: ResourceQuota
 metadata: {name: compute, namespace: prod}
 spec: {hard: {requests.cpu: 4, requests.memory: 4Gi, limits.cpu: 4, limits.memory: 4Gi}}`)))
-	w.runInstalled()
+	w.runInstalled("steadwatch")
 
 	w.must(control.ApplyFile(t.Context(), "../../manifests/samples/webapp-template.yaml"))
 	for _, name := range []string{"storefront", "help-center"} {
@@ -51,9 +51,7 @@ spec: {hard: {requests.cpu: 4, requests.memory: 4Gi, limits.cpu: 4, limits.memor
 	w.condition("Stalled", "True FailedCreate")
 
 	t.Run("helm install --wait", func(t *testing.T) {
-		if _, err := exec.LookPath("helm"); err != nil && os.Getenv("CI") != "true" {
-			t.Skip(err)
-		}
+		tool(t, "helm")
 		chart := t.TempDir()
 		w.must(os.CopyFS(chart, fstest.MapFS{
 			"Chart.yaml": {Data: []byte("apiVersion: v2\nname: web\nversion: 1.0.0")},
