@@ -1,0 +1,149 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// shardLabel is informer.ShardLabel. Importing it would link all of client-go.
+const shardLabel = "steadwatch.tejo.dev/shard"
+
+// object has the fields that the plugin reads from any object, from a Lease and from a list.
+type object struct {
+	APIVersion, Kind string
+	Metadata         struct {
+		Namespace, Name string
+		Labels          map[string]string
+	}
+	Spec   struct{ HolderIdentity string }
+	Status struct {
+		Conditions []struct{ Type, Status, Message string }
+	}
+	Items []object
+}
+
+func (o object) String() string { return path.Join(o.Metadata.Namespace, o.Metadata.Name) }
+
+// cluster runs kubectl.
+type cluster struct {
+	flags      []string          // for every invocation
+	discovery  map[string][]byte // responses, by URI
+	forwarded  map[string]string // local addresses, by Lease
+	forwarding sync.WaitGroup    // the port-forward processes
+}
+
+// get runs "kubectl get". An empty namespace is that of the current context.
+func (c *cluster) get(ctx context.Context, namespace string, allNamespaces bool, args ...string) ([]object, error) {
+	get := []string{"get", "--output=json", "--namespace=" + namespace, fmt.Sprint("--all-namespaces=", allNamespaces)}
+	out, err := exec.CommandContext(ctx, "kubectl", slices.Concat(get, c.flags, args)...).Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return nil, fmt.Errorf("kubectl get: %s", strings.TrimSpace(string(exit.Stderr)))
+	}
+	var o object
+	_ = json.Unmarshal(out, &o) // skips fields of an unexpected type: a malformed object needs explaining most
+	if err != nil || o.Kind == "List" {
+		return o.Items, err
+	}
+	return []object{o}, nil
+}
+
+// resourceOf looks up the API group and the plural name of an object's kind.
+func (c *cluster) resourceOf(ctx context.Context, o object) (group, resource string, err error) {
+	group, _, hasGroup := strings.Cut(o.APIVersion, "/")
+	uri := "/apis/" + o.APIVersion
+	if !hasGroup {
+		group, uri = "", "/api/v1"
+	}
+	if c.discovery[uri] == nil {
+		c.discovery[uri], err = exec.CommandContext(ctx, "kubectl", append(c.flags, "get", "--raw="+uri)...).Output()
+	}
+	var discovery struct{ Resources []struct{ Name, Kind string } }
+	err = cmp.Or(err, json.Unmarshal(c.discovery[uri], &discovery))
+	for _, r := range discovery.Resources {
+		if r.Kind == o.Kind && !strings.Contains(r.Name, "/") {
+			return group, r.Name, nil
+		}
+	}
+	return "", "", errors.Join(fmt.Errorf("cannot discover %s at %s", o.Kind, uri), err)
+}
+
+// leases returns the managers' leader election Leases that match NAMESPACE[/NAME] and have a holder: at least one, or
+// an error.
+func (c *cluster) leases(ctx context.Context, filter string) ([]object, error) {
+	namespace, name, _ := strings.Cut(filter, "/")
+	leases, err := c.get(ctx, namespace, filter == "", "leases.coordination.k8s.io", "-l=steadwatch.tejo.dev/manager")
+	if err != nil && filter == "" {
+		return c.leases(ctx, "steadwatch-system") // for users without cluster-wide access
+	}
+	leases = slices.DeleteFunc(leases, func(lease object) bool {
+		return lease.Spec.HolderIdentity == "" || name != "" && name != lease.Metadata.Name
+	})
+	if len(leases) == 0 {
+		return nil, errors.Join(errors.New("no leader found: check that the controller is running, and --lease"), err)
+	}
+	return leases, nil
+}
+
+// forward returns a local address for the debug port of a Lease's holder, valid until ctx is canceled. It never picks
+// one of several candidates: any user who can create a Lease in some namespace can claim to be a leader.
+func (c *cluster) forward(ctx context.Context, candidates ...object) (address string, err error) {
+	if len(candidates) > 1 {
+		return "", fmt.Errorf("found several leaders: select one of %s with --lease", candidates)
+	}
+	lease := candidates[0]
+	if address, found := c.forwarded[lease.String()]; found {
+		return address, nil
+	}
+	pod, _, _ := strings.Cut(lease.Spec.HolderIdentity, "_")
+	port := lease.Metadata.Labels["steadwatch.tejo.dev/debug-port"]
+	args := []string{"port-forward", "pod/" + pod, "-n", lease.Metadata.Namespace, ":" + port}
+	kubectl := exec.CommandContext(ctx, "kubectl", append(args, c.flags...)...)
+	kubectl.Stderr = os.Stderr
+	stdout, _ := kubectl.StdoutPipe() // if it runs out of file descriptors, so does Start
+	if err := kubectl.Start(); err != nil {
+		return "", err
+	}
+	_, err = fmt.Fscanf(stdout, "Forwarding from %s", &address)
+	c.forwarding.Go(func() {
+		_, _ = io.Copy(io.Discard, stdout) // kubectl logs every connection
+		_ = kubectl.Wait()
+	})
+	if err != nil {
+		return "", fmt.Errorf("cannot forward to the debug port %q of pod %q, which holds Lease %s", port, pod, lease)
+	}
+	c.forwarded[lease.String()] = address
+	return address, nil
+}
+
+// print prints and returns the response of a leader's debug endpoint. The request carries no credentials.
+func (c *cluster) print(ctx context.Context, endpoint string, query url.Values, candidates ...object) ([]byte, error) {
+	address, err := c.forward(ctx, candidates...)
+	if err != nil {
+		return nil, err
+	}
+	client := http.Client{Timeout: time.Minute}
+	response, err := client.Get("http://" + address + "/debug/" + endpoint + "?format=" + *format + "&" + query.Encode())
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("the leader responded with status %d: %q", response.StatusCode, body)
+	}
+	fmt.Print(strings.ReplaceAll(string(body), "\x1b", "^[")) // as kubectl does, to protect the terminal
+	return body, err
+}
