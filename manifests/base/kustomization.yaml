@@ -1,4 +1,4 @@
-# What both ways of installing it share.
+# Shared by the cluster-wide and the namespaced installation.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: steadwatch-system
@@ -6,9 +6,4 @@ resources:
 - ../crd
 - namespace.yaml
 - rbac.yaml
-- deployment.yaml
-# Put in the image that you have built with `make image` and pushed.
-images:
-- name: steadwatch-controller
-  newName: registry.example/steadwatch/controller
-  newTag: v0.1.0
+- controller

@@ -8,5 +8,12 @@ namespace: steadwatch-system
 resources:
 - podmonitor.yaml
 - prometheusrule.yaml
+configMapGenerator:
+- name: steadwatch-dashboard
+  files: [steadwatch.json=dashboard.json]
+  options:
+    disableNameSuffixHash: true
+    labels:
+      grafana_dashboard: "1" # what the sidecar of the Grafana chart looks for
 # labels:
 # - pairs: {release: kube-prometheus-stack}

@@ -5,6 +5,6 @@ metadata:
 spec:
   selector:
     matchLabels:
-      app.kubernetes.io/name: steadwatch
+      app.kubernetes.io/part-of: steadwatch
   podMetricsEndpoints:
   - port: metrics

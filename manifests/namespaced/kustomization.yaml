@@ -1,6 +1,7 @@
-# Steadwatch for the namespaces team-a and team-b alone, with no rights in others:
-#   kubectl apply -k manifests/namespaced
-# Put in the names of your own, which must exist, here and in rolebindings.yaml.
+# Steadwatch for the namespaces team-a and team-b only:
+#   make deploy IMAGE=... OVERLAYS=manifests/namespaced
+# Replace the names here and in rolebindings.yaml. The namespaces must exist. List any shards under resources, so that
+# the patch applies to them too.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -5,7 +5,7 @@ metadata:
   labels:
     app.kubernetes.io/name: steadwatch
 spec:
-  replicas: 2 # one leads, the other has its caches filled and takes over within seconds
+  replicas: 2 # the leader, and a standby with synced caches
   selector:
     matchLabels:
       app.kubernetes.io/name: steadwatch
@@ -13,6 +13,7 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: steadwatch
+        app.kubernetes.io/part-of: steadwatch # also on the pods of shards, which have another name
     spec:
       serviceAccountName: steadwatch
       terminationGracePeriodSeconds: 45
@@ -20,9 +21,17 @@ spec:
         runAsNonRoot: true
         seccompProfile:
           type: RuntimeDefault
+      topologySpreadConstraints:
+      - topologyKey: kubernetes.io/hostname
+        maxSkew: 1
+        whenUnsatisfiable: ScheduleAnyway # a full or tainted node must not leave a replica Pending
+        matchLabelKeys: [pod-template-hash]
+        labelSelector:
+          matchLabels:
+            app.kubernetes.io/name: steadwatch
       containers:
       - name: controller
-        image: steadwatch-controller # named in kustomization.yaml
+        image: registry.example/steadwatch/controller # a placeholder, replaced by "make deploy"
         args:
         - --shutdown-timeout=30s # less than terminationGracePeriodSeconds
         env:

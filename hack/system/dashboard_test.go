@@ -1,0 +1,122 @@
+package system
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+)
+
+// TestDashboard sends every query of the dashboard to a Prometheus that scrapes a leader, its standby, a shard and
+// another manager, under load and with one fault for each table.
+func TestDashboard(t *testing.T) {
+	t.Parallel()
+	program := tool(t, "prometheus")
+	w := newEmptyWorld(t, controlplane.Config{Full: true})
+	w.ns, w.apps = "team-a", versioned.NewForConfigOrDie(w.control.Config()).PlatformV1alpha1().WebApps("team-a")
+	w.install("manifests/namespaced", "")
+	w.must(w.kube.RbacV1().RoleBindings("team-b").Delete(t.Context(), "steadwatch", metav1.DeleteOptions{}))
+	prometheus := w.startPrometheus(program, fmt.Sprintf(`
+global: {scrape_interval: 2s}
+scrape_configs:
+- {job_name: steadwatch, static_configs: [{targets: [%q, %q, %q]}]}
+- {job_name: tenants, static_configs: [{targets: [%q]}]}`,
+		w.runInstalled("steadwatch").metrics, w.runInstalled("steadwatch").metrics,
+		w.run(w.control.KubeconfigFile(), "--shard=blue").metrics, w.runNamespaceManager("tenants")))
+
+	w.applyWebApp("blocked", "steadwatch.tejo.dev/shard: blue", "configRef: missing")
+	w.applyWebApp("stray", "steadwatch.tejo.dev/shard: green", "")
+	w.create()
+	w.condition("Ready", "True Available")
+	w.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
+
+	// What some panels must show, as patterns for the result of queryPrometheus. All others need at least one number.
+	want := map[string]string{
+		"Leaders":                    `(?s)name:steadwatch-shard-blue\] 1\n.*name:steadwatch\] 1\n.*name:tenants\] 1`,
+		"Stale caches":               `job:steadwatch\] [1-9]`,
+		"Failing objects":            `job:tenants\] [1-9]`,
+		"Objects that are not Ready": `object_namespace:team-a reason:ConfigMap\w+\] 1`,
+		"Undecodable objects":        `^map\[resource:webapps.platform.tejo.dev\] 1$`,
+		"Stale resources":            `watched_namespace:team-b\] 1`,
+		"Shards without a leader":    `^map\[controller:webapp object_shard:green\] 1$`,
+		"Requests by status code":    `code:403`,
+	}
+	var dashboard struct {
+		Panels []struct {
+			Title   string
+			Targets []struct{ Expr string }
+		}
+	}
+	w.must(json.Unmarshal([]byte(read(t, "../../manifests/monitoring/dashboard.json")), &dashboard))
+	variables := strings.NewReplacer("$job", "(steadwatch|tenants)", "$__rate_interval", "5m")
+	load := 0
+	for _, panel := range dashboard.Panels {
+		for _, target := range panel.Targets {
+			w.eventually(panel.Title, func() string {
+				load++
+				w.applyWebApp(fmt.Sprint("load-", load), "", "replicas: 1")
+				got, err := queryPrometheus(prometheus, variables.Replace(target.Expr))
+				if got == "" || !regexp.MustCompile(want[panel.Title]).MatchString(got) {
+					time.Sleep(time.Second) // limits the load
+					return fmt.Sprintf("%s: %q, %v", target.Expr, got, err)
+				}
+				return ""
+			})
+		}
+		delete(want, panel.Title)
+	}
+	if len(want) > 0 {
+		t.Errorf("panels are missing: %v", want)
+	}
+}
+
+// startPrometheus returns the address of a Prometheus that stops with the test.
+func (w *world) startPrometheus(program, config string) string {
+	w.Helper()
+	dir, address := w.TempDir(), freeAddress(w)
+	w.must(os.WriteFile(dir+"/config.yaml", []byte(config), 0o600))
+	prometheus := exec.CommandContext(w.Context(), program, "--log.level=warn",
+		"--config.file="+dir+"/config.yaml", "--storage.tsdb.path="+dir+"/data", "--web.listen-address="+address)
+	prometheus.Stderr, prometheus.SysProcAttr = w.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	w.must(prometheus.Start())
+	w.Cleanup(func() { _ = prometheus.Wait() })
+	return address
+}
+
+// queryPrometheus returns a sorted line "map[label:value ...] number" for each series whose value is not NaN.
+func queryPrometheus(address, expression string) (string, error) {
+	var response struct {
+		Status string
+		Data   struct {
+			Result []struct {
+				Metric map[string]string
+				Value  [2]any
+			}
+		}
+	}
+	body := get("http://" + address + "/api/v1/query?query=" + url.QueryEscape(expression))
+	if json.Unmarshal([]byte(body), &response) != nil || response.Status != "success" {
+		return "", errors.New(body)
+	}
+	var lines []string
+	for _, series := range response.Data.Result {
+		if series.Value[1] != "NaN" {
+			lines = append(lines, fmt.Sprintf("%v %v", series.Metric, series.Value[1]))
+		}
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "\n"), nil
+}

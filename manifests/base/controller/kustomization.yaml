@@ -1,0 +1,6 @@
+# The workload. Each shard is a renamed copy of it.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+- deployment.yaml
+- poddisruptionbudget.yaml

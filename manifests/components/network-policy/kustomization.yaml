@@ -1,0 +1,5 @@
+# Restricts incoming connections to the metrics port.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources:
+- networkpolicy.yaml
