@@ -1,0 +1,187 @@
+package system
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/yaml"
+
+	"github.com/steadwatch/steadwatch/hack/controlplane"
+)
+
+const (
+	chart      = "../../manifests"
+	chartImage = "--set=image.repository=registry.example/steadwatch/controller,image.tag=v1"
+)
+
+// comparableObjects parses manifests, without the two intended differences between the chart and kustomize: Helm
+// creates the namespace itself, and needs an annotation to keep the CRDs.
+func comparableObjects(t *testing.T, manifests []byte) map[string]any {
+	t.Helper()
+	objects := map[string]any{}
+	for document := range strings.SplitSeq(string(manifests), "\n---\n") {
+		var o unstructured.Unstructured
+		if err := yaml.UnmarshalStrict([]byte(document), &o.Object); err != nil {
+			t.Fatal(err)
+		}
+		unstructured.RemoveNestedField(o.Object, "metadata", "annotations", "helm.sh/resource-policy")
+		if o.Object != nil && o.GetKind() != "Namespace" {
+			objects[o.GetKind()+" "+o.GetNamespace()+"/"+o.GetName()] = o.Object
+		}
+	}
+	if len(objects) == 0 {
+		t.Fatal("no objects")
+	}
+	return objects
+}
+
+func TestChartMatchesKustomize(t *testing.T) {
+	t.Parallel()
+	helm := tool(t, "helm")
+	stdout(t, exec.Command(helm, "lint", "--strict", chart, chartImage))
+	for name, x := range map[string]struct{ values, kustomization string }{
+		"defaults":   {"{}", "resources: [manifests]"},
+		"namespaces": {"namespaces: [team-a, team-b]", "resources: [manifests/namespaced]"},
+		"a shard and every option": {`
+shards: [blue]
+monitoring: {enabled: true}
+networkPolicy: {enabled: true}
+rbac: {tlsSecrets: true, routeEditors: true}`, `
+resources: [manifests, manifests/shard, manifests/monitoring]
+components:
+- manifests/components/network-policy
+- manifests/components/route-editors
+- manifests/components/tls-secrets`},
+		"workload": {`
+replicas: 3
+flags: [--workers=8]
+resources: {limits: {memory: 1Gi}}
+nodeSelector: {pool: system}
+tolerations: [{operator: Exists}]
+topologyKey: zone`, `
+resources: [manifests]
+patches:
+- target: {kind: Deployment}
+  patch: |
+    - {op: add, path: /spec/replicas, value: 3}
+    - {op: add, path: /spec/template/spec/containers/0/args/-, value: --workers=8}
+    - {op: add, path: /spec/template/spec/containers/0/resources/limits/memory, value: 1Gi}
+    - {op: add, path: /spec/template/spec/nodeSelector, value: {pool: system}}
+    - {op: add, path: /spec/template/spec/tolerations, value: [{operator: Exists}]}
+    - {op: add, path: /spec/template/spec/topologySpreadConstraints/0/topologyKey, value: zone}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			render := func(namespace string) []byte {
+				template := exec.Command(helm, "template", chart, chartImage, "--namespace", namespace, "--values=-")
+				template.Stdin = strings.NewReader(x.values)
+				return stdout(t, template)
+			}
+			want := kustomize(t, x.kustomization+"\nimages: [{name: registry.example/steadwatch/controller, newTag: v1}]")
+			if diff := cmp.Diff(comparableObjects(t, want), comparableObjects(t, render("steadwatch-system"))); diff != "" {
+				t.Errorf("-kustomize +helm:\n%s", diff)
+			}
+			if strings.Contains(string(render("platform")), "steadwatch-system") {
+				t.Error("a release in another namespace refers to steadwatch-system")
+			}
+		})
+	}
+}
+
+func TestChartRejectsInvalidValues(t *testing.T) {
+	t.Parallel()
+	helm := tool(t, "helm")
+	for value, want := range map[string]string{
+		"replicas=two":                "replicas",
+		"replicaCount=3":              "replicaCount",
+		"namespaces={Team_A}":         "namespaces",
+		"shards={a,a}":                "shards",
+		"shards={a-canary}":           "must not end in -canary",
+		"resources.limits.memory=1GB": "memory",
+		"image.repository=a.b/c:v1":   "repository",
+		"image.tag=":                  "make image",
+		"flags={--shard=a}":           "set the value shards instead",
+	} {
+		out, err := exec.Command(helm, "template", chart, chartImage, "--set", value).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), want) || strings.Count(string(out), "\n- ") > 1 {
+			t.Errorf("--set %s: want one error with %q, got %v: %.500s", value, want, err, out)
+		}
+	}
+}
+
+// kwok only pretends to run the chart's pods, so the test runs the binary with their flags and service account.
+func TestChartLifecycle(t *testing.T) {
+	t.Parallel()
+	program := tool(t, "helm")
+	w := newEmptyWorld(t, controlplane.Config{Full: true})
+	helm := func(args ...string) {
+		t.Helper()
+		stdout(t, w.asAdmin(program, append(args, "--namespace=steadwatch-system", "--wait")...))
+	}
+	runningPods := func() (uids []string) {
+		pods, err := w.kube.CoreV1().Pods(w.ns).List(t.Context(), metav1.ListOptions{})
+		w.must(err)
+		for _, pod := range pods.Items {
+			if pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil {
+				uids = append(uids, string(pod.UID))
+			}
+		}
+		return uids
+	}
+
+	helm("install", "steadwatch", chart, chartImage, "--create-namespace")
+	p := w.runInstalled("steadwatch")
+	w.create()
+	w.condition("Ready", "True Available")
+	pods, generation := runningPods(), w.deployment("created", image("web:1")).Generation
+	expectUntouched := func(when string) {
+		t.Helper()
+		if got := runningPods(); len(got) != 2 || !cmp.Equal(got, pods) {
+			t.Errorf("after %s the pods are %v, want %v", when, got, pods)
+		}
+		if w.deployment("kept", image("web:1")).Generation != generation || w.app().DeletionTimestamp != nil {
+			t.Errorf("after %s the Deployment has changed or the WebApp is being deleted", when)
+		}
+	}
+	crd := func(jsonpath string) string {
+		kubectl := controlplane.Binary(t, "kubectl")
+		return string(stdout(t, w.asAdmin(kubectl, "get", "crd/webapps.platform.tejo.dev", "-o=jsonpath="+jsonpath)))
+	}
+
+	next := t.TempDir()
+	w.must(os.CopyFS(next, os.DirFS(chart)))
+	file := next + "/crd/platform.tejo.dev_webapps.yaml"
+	w.must(os.WriteFile(file, []byte(strings.Replace(read(t, file), "name: Age", "name: Upgraded", 1)), 0o600))
+	helm("upgrade", "steadwatch", next, chartImage, "--set=image.tag=v2,shards={a,b},networkPolicy.enabled=true")
+	if columns := crd("{..additionalPrinterColumns[*].name}"); !strings.Contains(columns, "Upgraded") {
+		t.Errorf("the CRD was not upgraded: its columns are %s", columns)
+	}
+	w.must(p.Process.Signal(syscall.SIGTERM))
+	w.must(p.Wait())
+	w.runInstalled("steadwatch")
+	w.patch(`{"drainTimeout": "45s"}`) // does not affect the pods, and shows when the new process has reconciled
+	w.condition("Ready", "True Available")
+	expectUntouched("the upgrade")
+
+	helm("uninstall", "steadwatch")
+	w.eventually("the garbage collector to delete the controller's pods", func() string {
+		left, err := w.kube.CoreV1().Pods("steadwatch-system").List(t.Context(), metav1.ListOptions{})
+		if err != nil || len(left.Items) > 0 {
+			return fmt.Sprint(len(left.Items), " left, ", err)
+		}
+		return ""
+	})
+	if crd("{.metadata.deletionTimestamp}") != "" {
+		t.Error("the CRD is being deleted")
+	}
+	expectUntouched("the uninstall")
+
+	helm("install", "steadwatch", chart, chartImage) // adopts the CRDs that were kept
+}
