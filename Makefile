@@ -1,6 +1,9 @@
-# The image to build, and what builds it: docker, podman, nerdctl or buildah.
-IMAGE ?= registry.example/steadwatch/controller:v0.1.0
-BUILDER ?= docker
+# For image, deploy and release: see docs/install.md.
+IMAGE ?=
+VERSION ?=
+PLATFORMS ?= linux/amd64 linux/arm64
+OVERLAYS ?= manifests
+RELEASE = bin/release -image="$(IMAGE)" -version="$(VERSION)" -platforms="$(PLATFORMS)"
 CONTROLPLANE = go run ./hack/controlplane/cmd/controlplane
 
 .PHONY: help
@@ -8,8 +11,8 @@ help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "%-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## compile bin/controller
-	go build -o bin/controller ./cmd/controller
+build: ## compile bin/controller and bin/kubectl-steadwatch
+	go build -o bin/ ./cmd/...
 
 .PHONY: demo
 demo: ## a rollout and two faults, beside client-go, on a local control plane; Ctrl-C cleans up
@@ -20,9 +23,8 @@ test: ## the tests, on a real API server
 	hack/test.sh
 
 .PHONY: test-long
-test-long: ## what takes minutes by nature: the controller under every fault
-	hack/test.sh -v -tags long -timeout 60m ./hack/system ./pkg/informer
-	cd hack/controller-runtime && go test -v -tags long -run TestFrozen .
+test-long: ## also the tests that take minutes: every fault, a reproducible release
+	hack/test.sh -tags long -timeout 90m
 
 .PHONY: compare
 compare: build ## benchmarks beside client-go and controller-runtime; ARGS=-h lists the flags
@@ -56,8 +58,20 @@ down: ## stop it and remove what it left
 	$(CONTROLPLANE) down
 
 .PHONY: image
-image: ## build the container image IMAGE
-	$(BUILDER) build --build-arg VERSION=$(lastword $(subst :, ,$(IMAGE))) -t $(IMAGE) .
+image: bin/release ## build the image, push it to IMAGE and print its digest
+	@$(RELEASE) image
+
+.PHONY: deploy
+deploy: bin/release ## push the image to IMAGE and apply the manifests to kubectl's current cluster
+	@$(RELEASE) deploy $(OVERLAYS)
+
+.PHONY: release
+release: bin/release ## write the artifacts of VERSION to bin/VERSION
+	@IMAGE="$(IMAGE)" VERSION="$(VERSION)" PLATFORMS="$(PLATFORMS)" hack/release.sh
+
+.PHONY: bin/release
+bin/release:
+	@go build -C hack/release -o ../../bin/release .
 
 .PHONY: clean
 clean: down ## also remove bin/

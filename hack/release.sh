@@ -1,0 +1,34 @@
+#!/usr/bin/env bash
+# Writes the artifacts of a release to bin/VERSION and publishes nothing. Run it as "make release". Needs GNU tar and sed.
+set -euo pipefail
+export LC_ALL=C
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+if ! [[ ${VERSION-} =~ ^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?$ ]]; then
+  echo "error: VERSION=${VERSION-}: want a semantic version, such as v1.2.3 or v1.2.3-rc.1" >&2
+  exit 1
+fi
+out=bin/$VERSION
+rm -rf "$out"
+
+# archive is tar without anything that differs between machines or runs.
+archive() { tar --create --format=gnu --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$@"; }
+
+image=$(bin/release -image="$IMAGE" -version="$VERSION" -platforms="$PLATFORMS" release "$out")
+echo "$image" >"$out/image.txt"
+archive -C "$out/image" blobs index.json oci-layout >"$out/image.tar"
+
+go tool -modfile=hack/tools/go.mod kustomize build manifests |
+  sed "s|registry.example/steadwatch/controller|$image|" >"$out/install.yaml"
+
+# A packaged chart is a tar file of its directory.
+chart=$out/steadwatch
+repository=${image%:*@*}
+cp -r manifests "$chart"
+cp LICENSE "$chart"
+sed -i "s/0\.0\.0-dev.*/${VERSION#v}/" "$chart/Chart.yaml"
+sed -i "s|repository: \"\"|repository: $repository|; s|tag: \"\"|tag: ${image#"$repository":}|" "$chart/values.yaml"
+archive -C "$out" steadwatch | gzip --no-name >"$chart-${VERSION#v}.tgz"
+
+rm -r "$out/image" "$chart"
+(cd "$out" && sha256sum -- * >SHA256SUMS && cat SHA256SUMS)
+echo "The release is in $out. It refers to the image $image"

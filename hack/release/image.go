@@ -1,0 +1,77 @@
+package main
+
+import (
+	"archive/tar"
+	"bytes"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+)
+
+// pushImage builds the image, pushes it with the credentials of "docker login", and returns NAME:TAG@DIGEST.
+func pushImage(tag name.Tag) (string, error) {
+	index, _, err := buildIndex()
+	if err != nil {
+		return "", err
+	}
+	if err := remote.WriteIndex(tag, index, remote.WithAuthFromKeychain(authn.DefaultKeychain)); err != nil {
+		return "", fmt.Errorf("push %s: %w", tag, err)
+	}
+	digest, err := index.Digest()
+	return tag.Name() + "@" + digest.String(), err
+}
+
+// buildIndex returns the multi-platform image, and the binaries in it.
+func buildIndex() (index v1.ImageIndex, binaries [][]byte, err error) {
+	index = empty.Index
+	for platform := range strings.FieldsSeq(*platforms) {
+		binary, err := compile("controller", platform)
+		if err != nil {
+			return nil, nil, err
+		}
+		config := &v1.ConfigFile{RootFS: v1.RootFS{Type: "layers"}, Config: v1.Config{
+			Entrypoint: []string{"/controller"},
+			User:       "65532:65532", // numeric, so that the kubelet can verify runAsNonRoot
+			Labels:     map[string]string{"org.opencontainers.image.version": *version},
+		}}
+		config.OS, config.Architecture, _ = strings.Cut(platform, "/")
+		image, err := buildImage(binary, config)
+		if err != nil {
+			return nil, nil, err
+		}
+		descriptor := v1.Descriptor{Platform: config.Platform()}
+		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: descriptor})
+		binaries = append(binaries, binary)
+	}
+	return index, binaries, nil
+}
+
+// buildImage returns an image without a base. The controller connects only to the API server, whose CA certificate
+// is mounted with the service account token.
+func buildImage(binary []byte, config *v1.ConfigFile) (v1.Image, error) {
+	var content bytes.Buffer
+	archive := tar.NewWriter(&content)
+	// Writes to a buffer do not fail. The header has no owner and no time, for a reproducible digest.
+	_ = archive.WriteHeader(&tar.Header{Name: "controller", Mode: 0o555, Size: int64(len(binary))})
+	_, _ = archive.Write(binary)
+	_ = archive.Close()
+	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content.Bytes())), nil }
+	layer, err := tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)
+	if err != nil {
+		return nil, err
+	}
+	image := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
+	if image, err = mutate.ConfigFile(image, config); err != nil {
+		return nil, err
+	}
+	return mutate.AppendLayers(image, layer)
+}
