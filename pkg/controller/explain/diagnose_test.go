@@ -111,8 +111,8 @@ func TestKind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := Handler(config, nil, Controller{Resource: resource, Queue: controller.NewQueue("proxy", controller.Options{}), Informers: []*informer.Informer{proxies}})
-	for kind, code := range map[string]int{"": 200, "proxy": 200, "Proxies": 200, "proxies.example.com": 200, "pod": 400} {
+	page := Handler(config, nil, Controller{Resource: resource, Queue: controller.NewQueue("nginx", controller.Options{}), Informers: []*informer.Informer{proxies}})
+	for kind, code := range map[string]int{"": 200, "nginx": 200, "proxy": 200, "Proxies": 200, "proxies.example.com": 200, "pod": 400} {
 		w := httptest.NewRecorder()
 		if page.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/debug/pipeline?kind="+kind, nil)); w.Code != code {
 			t.Errorf("%q: %d %s", kind, w.Code, w.Body)

@@ -79,8 +79,8 @@ func guard(next http.Handler) http.Handler {
 
 type views []*controllerView
 
-// find returns the controller of ?kind=, which is a resource, its singular or a prefix, and the key of ?key=. If it
-// returns nil, it has responded with an error.
+// find returns the controller of ?kind=, which is its name, its resource, or the singular or a prefix of that, and the
+// key of ?key=. If it returns nil, it has responded with an error.
 func (all views) find(w http.ResponseWriter, r *http.Request) (*controllerView, cache.ObjectName) {
 	key, err := cache.ParseObjectName(r.FormValue("key"))
 	if err != nil || key.Name == "" && r.URL.Path != "/debug/pipeline" {
@@ -91,6 +91,9 @@ func (all views) find(w http.ResponseWriter, r *http.Request) (*controllerView, 
 	var names []string
 	prefix := strings.TrimSuffix(strings.ToLower(r.FormValue("kind")), "y") // proxy, proxies
 	for _, v := range all {
+		if prefix != "" && v.Queue.Name == r.FormValue("kind") {
+			return v, key
+		}
 		closer := best == nil || prefix != "" && len(v.Resource.Resource) < len(best.Resource.Resource) // pod, podtemplate
 		if strings.HasPrefix(v.name(), prefix) && closer {
 			best = v

@@ -46,7 +46,7 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	}
 
 	options := primary.Options()
-	excluded := v.object(key) == nil && (options.FieldSelector != "" || options.ShardSelector != nil)
+	excluded := v.object(key) == nil && (options.FieldSelector != "" || !options.ShardSelector.Empty())
 	requirements, _ := labels.ParseToRequirements(options.LabelSelector) // the informer has validated it
 	for _, r := range requirements {
 		matches := r.Matches(labels.Set(live.GetLabels()))
@@ -57,7 +57,8 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	}
 	if excluded {
 		return diagnosis{Verdict: unknown, Stage: atCache, Why: "it exists, but this controller selects only some objects",
-			Do: "Compare the object with the controller's selectors."}, nil
+			Do: fmt.Sprintf("Compare it with the label selector %q and the field selector %q.",
+				options.LabelSelector, options.FieldSelector)}, nil
 	}
 	if d := v.awaitVersion(ctx, key, live.GetResourceVersion()); d.Verdict != "" {
 		return d, nil
