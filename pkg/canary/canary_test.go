@@ -84,7 +84,7 @@ func TestHealthz(t *testing.T) {
 	}{
 		{"/healthz", []Check{fine}, 200, "ok"},
 		{"/healthz?verbose", []Check{fine}, 200, "[+]fine ok\nhealthz check passed\n"},
-		{"/healthz", []Check{fine, broken}, 503, "[+]fine ok\n[-]broken failed: no watch\nhealthz check failed"},
+		{"/readyz", []Check{fine, broken}, 503, "[+]fine ok\n[-]broken failed: no watch\nreadyz check failed"},
 	} {
 		answer := httptest.NewRecorder()
 		Healthz(c.checks...).ServeHTTP(answer, httptest.NewRequest("GET", c.url, nil))

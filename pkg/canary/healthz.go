@@ -3,6 +3,7 @@ package canary
 import (
 	"fmt"
 	"net/http"
+	"path"
 	"strings"
 )
 
@@ -28,9 +29,9 @@ func Healthz(checks ...Check) http.Handler {
 		}
 		switch _, verbose := r.URL.Query()["verbose"]; {
 		case !healthy:
-			http.Error(w, lines.String()+"healthz check failed", http.StatusServiceUnavailable)
+			http.Error(w, lines.String()+path.Base(r.URL.Path)+" check failed", http.StatusServiceUnavailable)
 		case verbose:
-			fmt.Fprintf(w, "%shealthz check passed\n", &lines)
+			fmt.Fprintf(w, "%s%s check passed\n", &lines, path.Base(r.URL.Path))
 		default:
 			fmt.Fprint(w, "ok")
 		}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -259,5 +261,25 @@ func TestShares(t *testing.T) {
 	}
 	if !maps.Equal(served, map[string]int{"High": 50, "Normal": 40, "Low": 10}) {
 		t.Error(served)
+	}
+}
+
+func TestRecordWrites(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	q := NewQueue("x", Options{})
+	defer q.ShutDown()
+	q.Add(key("own", "a"))
+	q.ProcessNextItem(t.Context(), func(ctx context.Context, _ cache.ObjectName) (Result, error) {
+		for _, namespace := range []string{"own", "other"} {
+			r, _ := http.NewRequestWithContext(ctx, http.MethodDelete, server.URL+"/api/v1/namespaces/"+namespace+"/secrets/s", nil)
+			if response, err := RecordWrites(http.DefaultTransport).RoundTrip(r); err == nil {
+				response.Body.Close()
+			}
+		}
+		return Result{}, nil
+	})
+	if got := q.Recent()[0].Writes; !slices.Equal(got, []string{"DELETE secrets/s 404", "DELETE other/secrets/s 404"}) {
+		t.Error(got)
 	}
 }

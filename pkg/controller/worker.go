@@ -156,7 +156,7 @@ var controlCharacters = regexp.MustCompile(`[^\P{C}\n\t]+`)
 // process reconciles a key. It is the only place that decides whether the key is requeued.
 func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) {
 	o := Outcome{Key: key, StartTime: time.Now()}
-	writes := &writeLog{}
+	writes := &writeLog{namespace: key.Namespace}
 	result, err := q.call(context.WithValue(ctx, writeLogKey{}, writes), key, reconcile)
 	o.Duration, o.Writes = time.Since(o.StartTime), writes.list()
 	o.Result, o.Reason = classify(result, err), result.Reason

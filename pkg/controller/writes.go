@@ -13,6 +13,8 @@ const maxRecordedWrites = 20
 
 // writeLog collects the writes of one reconcile. The reconcile's context carries it to each request.
 type writeLog struct {
+	namespace string // of the reconciled object; only other namespaces are named
+
 	mu     sync.Mutex
 	writes []string
 }
@@ -42,7 +44,7 @@ func (t recordingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := t.next.RoundTrip(r)
 	if log, ok := r.Context().Value(writeLogKey{}).(*writeLog); ok && r.Method != http.MethodGet {
 		_, object, _ := strings.Cut(r.URL.Path, "/namespaces/")
-		_, object, _ = strings.Cut(object, "/")
+		object = strings.TrimPrefix(object, log.namespace+"/")
 		result := "unanswered"
 		if err == nil {
 			result = fmt.Sprint(response.StatusCode)

@@ -21,6 +21,7 @@ import (
 
 func main() {
 	options := manager.NewOptions("cordon", flag.CommandLine)
+	klog.InitFlags(nil) // -v=4 logs every reconcile
 	flag.Parse()
 	if err := run(context.Background(), options); err != nil {
 		klog.Exit(err)
