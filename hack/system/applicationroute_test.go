@@ -403,7 +403,7 @@ func TestRouteChildrenOfOthers(t *testing.T) {
 	w.must(err)
 	w.createService("shop", 80)
 	w.createRoute("web", "", "shop")
-	if message := w.routeCondition("Degraded", "True AlreadyExists"); !strings.Contains(message, "controlled by no controller") {
+	if message := w.routeCondition("Degraded", "True AlreadyExists"); !strings.Contains(message, "controlled by nobody") {
 		t.Error(message)
 	}
 	w.httpRoute("untouched", func(r *gatewayv1.HTTPRoute) bool { return r.ResourceVersion == foreign.ResourceVersion })

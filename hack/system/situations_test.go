@@ -55,7 +55,7 @@ func TestSituations(t *testing.T) {
 		},
 		"foreign child": {
 			func(w *world) { w.createService("web", 80); w.create() },
-			[]string{`blocked: services "web" already exists, controlled by no controller and not by WebApp web. Delete it`, fix},
+			[]string{`blocked: services "web" already exists, controlled by nobody and not by WebApp web. Delete it`, fix},
 		},
 		"quota": {
 			(*world).limitPods,
