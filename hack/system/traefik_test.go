@@ -105,9 +105,9 @@ func installTraefik(t *testing.T) string {
 		return path
 	}
 	prefix := filepath.Join(t.TempDir(), "traefik")
-	create := exec.Command("micromamba", "create", "--yes", "--prefix", prefix, "--channel", "conda-forge", "traefik=3.7")
+	create := exec.Command(tool(t, "micromamba"), "create", "--yes", "--prefix", prefix, "--channel", "conda-forge", "traefik=3.7")
 	if out, err := create.CombinedOutput(); err != nil {
-		t.Fatalf("put traefik or micromamba on PATH: %v: %s", err, out)
+		t.Fatalf("%v: %s", err, out)
 	}
 	return filepath.Join(prefix, "bin", "traefik")
 }
