@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/lru"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 	"sigs.k8s.io/structured-merge-diff/v6/value"
 
@@ -128,4 +129,38 @@ func selects(element fieldpath.PathElement, item any) bool {
 	return !slices.ContainsFunc(*element.Key, func(key value.Field) bool {
 		return fields[key.Name] != nil && !value.Equals(key.Value, value.NewValueInterface(fields[key.Name]))
 	})
+}
+
+// TrimMetadata drops the annotations and managedFields that Apply does not read. Call it from the Transform of a child
+// informer to save memory. For the core, apps and batch groups, the Transform may also drop everything outside of the
+// metadata that is not in Set.Retain. Never pass a trimmed object to a client's Update.
+func TrimMetadata(o informer.Object) {
+	var kept []metav1.ManagedFieldsEntry
+	for _, entry := range o.GetManagedFields() {
+		if ref := metav1.GetControllerOfNoCopy(o); ref != nil && entry.Subresource != "status" {
+			// Most children have the same fields, except for the key of the owner reference, which Apply does not look up.
+			const uidKey = `k:{\"uid\":\"`
+			entry.FieldsV1 = intern(strings.Replace(entry.FieldsV1.GetRawString(), uidKey+string(ref.UID), uidKey, 1))
+			kept = append(kept, entry)
+		}
+	}
+	o.SetManagedFields(kept)
+	o.SetAnnotations(map[string]string{hashAnnotation: o.GetAnnotations()[hashAnnotation]})
+}
+
+// interned holds recently seen field sets of up to maxInternedBytes.
+var interned = lru.New(128)
+
+const maxInternedBytes = 8 << 10
+
+// intern returns a FieldsV1 that may be shared with other cached objects.
+func intern(raw string) *metav1.FieldsV1 {
+	if fields, found := interned.Get(raw); found {
+		return fields.(*metav1.FieldsV1)
+	}
+	fields := metav1.NewFieldsV1(raw)
+	if len(raw) <= maxInternedBytes {
+		interned.Add(raw, fields)
+	}
+	return fields
 }
