@@ -1,5 +1,5 @@
-// Command podschema adjusts the schema of spec.template in a generated CRD, in place. Markers cannot do that, because
-// the types belong to k8s.io/api.
+// Command podschema adjusts the schema of spec.template and spec.ports in the generated WebApp CRD, in place. Markers
+// cannot do that, because the types belong to Kubernetes.
 package main
 
 import (
@@ -31,7 +31,12 @@ func run(file string) error {
 		return err
 	}
 	for _, version := range at(crd, "spec")["versions"].([]any) {
-		template := at(version, "schema", "openAPIV3Schema", "properties", "spec", "properties", "template", "properties")
+		spec := at(version, "schema", "openAPIV3Schema", "properties", "spec", "properties")
+		// As a CEL rule, this would exceed the cost limit of Kubernetes 1.33.
+		targetPort := at(spec, "ports", "items", "properties", "targetPort")
+		targetPort["minimum"], targetPort["maximum"] = 1, math.MaxUint16
+
+		template := at(spec, "template", "properties")
 		delete(at(template, "spec", "properties"), "ephemeralContainers") // not allowed in a template
 		adjust(at(template, "metadata"))
 		adjust(at(template, "spec"))

@@ -59,14 +59,14 @@ spec: {hard: {requests.cpu: 4, requests.memory: 4Gi, limits.cpu: 4, limits.memor
 				"apiVersion: platform.tejo.dev/v1alpha1\nkind: WebApp\nmetadata:\n  name: {{ .Release.Name }}\nspec: {image: web}")},
 		}))
 		install := func(name, namespace, timeout string) ([]byte, error) {
-			return exec.CommandContext(t.Context(), "helm", "install", name, chart, "--wait", "--timeout", timeout,
+			return exec.CommandContext(t.Context(), helm, "install", name, chart, "--wait", "--timeout", timeout,
 				"--namespace", namespace, "--kubeconfig", control.KubeconfigFile()).CombinedOutput()
 		}
 		if out, err := install("healthy", "default", "2m"); err != nil {
 			t.Errorf("a healthy WebApp: %v: %s", err, out)
 		}
 		for n := range 10 {
-			out, err := install(fmt.Sprint("rejected-", n), "prod", "5s")
+			out, err := install(fmt.Sprint("rejected-", n), "prod", "10s")
 			t.Logf("%s", out)
 			if err == nil || !strings.Contains(string(out), "not ready") {
 				t.Errorf("a WebApp whose pods are rejected: %v", err)

@@ -162,12 +162,9 @@ spec:
                         targetPort is the number or the name of a port of the pod. As in a Service,
                         it defaults to the number that clients connect to.
                       maxLength: 15
+                      maximum: 65535
+                      minimum: 1
                       x-kubernetes-int-or-string: true
-                      x-kubernetes-validations:
-                      - message: targetPort must be a number from 1 to 65535 or the
-                          name of a container port
-                        rule: type(self) == string || int(self) >= 1 && int(self)
-                          <= 65535
                   required:
                   - port
                   type: object

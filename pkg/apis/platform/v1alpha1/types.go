@@ -148,7 +148,6 @@ type ServicePort struct {
 	// +optional
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:MaxLength=15
-	// +kubebuilder:validation:XValidation:rule="type(self) == string || int(self) >= 1 && int(self) <= 65535",message="targetPort must be a number from 1 to 65535 or the name of a container port"
 	TargetPort *intstr.IntOrString `json:"targetPort,omitempty"`
 
 	// protocol is TCP (the default), UDP or SCTP.
