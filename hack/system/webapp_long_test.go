@@ -51,7 +51,7 @@ spec: {hard: {requests.cpu: 4, requests.memory: 4Gi, limits.cpu: 4, limits.memor
 	w.condition("Stalled", "True FailedCreate")
 
 	t.Run("helm install --wait", func(t *testing.T) {
-		tool(t, "helm")
+		helm := tool(t, "helm")
 		chart := t.TempDir()
 		w.must(os.CopyFS(chart, fstest.MapFS{
 			"Chart.yaml": {Data: []byte("apiVersion: v2\nname: web\nversion: 1.0.0")},
