@@ -1,0 +1,147 @@
+package system
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/registry"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/opencontainers/runtime-spec/specs-go"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/steadwatch/steadwatch/hack/controlplane"
+)
+
+// TestImage installs with "make deploy", and then does the kubelet's part: it pulls the image and runs it.
+func TestImage(t *testing.T) {
+	t.Parallel()
+	umoci, crun := tool(t, "umoci"), tool(t, "crun")
+	if exec.Command("unshare", "--mount", "--pid", "--fork", "true").Run() != nil {
+		skipUnlessCI(t, "needs the privilege to start a container: run as root")
+	}
+	w := newEmptyWorld(t, controlplane.Config{Full: true})
+	pod := w.deploy("IMAGE="+startRegistry(t)+"/steadwatch:v1.2.3", "PLATFORMS=linux/"+runtime.GOARCH)
+	// The pods pass the namespace's Pod Security level and are scheduled.
+	stdout(t, w.asAdmin(controlplane.Binary(t, "kubectl"),
+		"rollout", "status", "--namespace=steadwatch-system", "deployment/steadwatch", "--timeout=3m"))
+
+	dir := t.TempDir()
+	images, err := layout.Write(dir+"/images", empty.Index)
+	w.must(err)
+	refName := layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": "pulled"})
+	w.must(images.AppendImage(w.pull(pod.Containers[0].Image, runtime.GOARCH), refName))
+	stdout(t, exec.Command(umoci, "unpack", "--image", dir+"/images:pulled", dir+"/bundle"))
+	health, metrics := freeAddress(t), freeAddress(t) // the container shares the host's network
+	w.configureBundle(dir+"/bundle", pod,
+		"--health-probe-bind-address="+health, "--metrics-bind-address="+metrics, "--debug-bind-address=")
+
+	// crun rejects hosts with hybrid cgroups even when it does not use cgroups, so it gets a view without them.
+	const withoutCgroups = `mount -t tmpfs none /sys/fs/cgroup && exec "$@"`
+	container := exec.Command("unshare", "--mount", "sh", "-c", withoutCgroups, "sh",
+		crun, "--root", dir+"/state", "--cgroup-manager=disabled",
+		"run", "--bundle", dir+"/bundle", "--pid-file", dir+"/pid", "controller")
+	container.Stderr, container.SysProcAttr = t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	w.must(container.Start())
+	t.Cleanup(func() {
+		_ = container.Process.Signal(syscall.SIGTERM) // crun forwards it
+		w.must(container.Wait())
+	})
+
+	w.create()
+	w.condition("Ready", "True Available")
+	for _, probe := range []*corev1.Probe{pod.Containers[0].LivenessProbe, pod.Containers[0].ReadinessProbe} {
+		w.eventually(probe.HTTPGet.Path, func() string {
+			return strings.TrimPrefix(get("http://"+health+probe.HTTPGet.Path), "ok")
+		})
+	}
+	proc := "/proc/" + read(t, dir+"/pid")
+	state := read(t, proc+"/status") + read(t, proc+"/mountinfo") + get("http://"+metrics+"/metrics")
+	for _, want := range []string{
+		"Uid:\t65532", "CapEff:\t0000000000000000", "NoNewPrivs:\t1", "/rootfs / ro", `version="v1.2.3"`,
+	} {
+		if !strings.Contains(state, want) {
+			t.Errorf("the container's status, mounts and metrics lack %q", want)
+		}
+	}
+}
+
+// startRegistry returns the address of an in-memory registry.
+func startRegistry(t *testing.T) string {
+	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	t.Cleanup(server.Close)
+	return server.Listener.Addr().String()
+}
+
+// deploy runs "make deploy" and returns the pod that it has specified.
+func (w *world) deploy(variables ...string) corev1.PodSpec {
+	w.Helper()
+	stdout(w, w.asAdmin("make", append([]string{"-C", "../..", "deploy"}, variables...)...))
+	d, err := w.kube.AppsV1().Deployments("steadwatch-system").Get(w.Context(), "steadwatch", metav1.GetOptions{})
+	w.must(err)
+	return d.Spec.Template.Spec
+}
+
+// pull pulls an image by a reference that must have a digest.
+func (w *world) pull(reference, architecture string) v1.Image {
+	w.Helper()
+	digest, err := name.NewDigest(reference)
+	w.must(err)
+	pulled, err := remote.Image(digest, remote.WithPlatform(v1.Platform{OS: "linux", Architecture: architecture}))
+	w.must(err)
+	return pulled
+}
+
+// configureBundle applies the pod's arguments, security context (except for seccomp) and service account to an OCI
+// runtime bundle. The user and the entrypoint remain those of the image.
+func (w *world) configureBundle(bundle string, pod corev1.PodSpec, flags ...string) {
+	w.Helper()
+	config, err := w.control.ServiceAccountConfig(w.Context(), "steadwatch-system", pod.ServiceAccountName)
+	w.must(err)
+	secrets := bundle + "/rootfs/var/run/secrets/kubernetes.io/serviceaccount/"
+	w.must(os.MkdirAll(secrets, 0o755))
+	w.must(os.WriteFile(secrets+"token", []byte(config.BearerToken), 0o644))
+	w.must(os.WriteFile(secrets+"ca.crt", config.CAData, 0o644))
+	w.must(os.WriteFile(secrets+"namespace", []byte("steadwatch-system"), 0o644))
+	server, err := url.Parse(config.Host)
+	w.must(err)
+
+	var spec specs.Spec
+	w.must(json.Unmarshal([]byte(read(w.T, bundle+"/config.json")), &spec))
+	container := pod.Containers[0]
+	spec.Root.Readonly = *container.SecurityContext.ReadOnlyRootFilesystem
+	spec.Process = &specs.Process{
+		User:            spec.Process.User,
+		Cwd:             "/",
+		Args:            append(append(spec.Process.Args, container.Args...), flags...),
+		NoNewPrivileges: !*container.SecurityContext.AllowPrivilegeEscalation,
+		Capabilities:    &specs.LinuxCapabilities{},
+		Env: []string{
+			"KUBERNETES_SERVICE_HOST=" + server.Hostname(),
+			"KUBERNETES_SERVICE_PORT=" + server.Port(),
+			fmt.Sprint("GOMEMLIMIT=", container.Resources.Limits.Memory().Value()),
+		},
+	}
+	spec.Mounts = []specs.Mount{
+		{Destination: "/proc", Type: "proc", Source: "proc"},
+		{Destination: "/dev", Type: "tmpfs", Source: "tmpfs"},
+	}
+	spec.Linux = &specs.Linux{Namespaces: []specs.LinuxNamespace{{Type: "pid"}, {Type: "mount"}, {Type: "uts"}}}
+	data, err := json.Marshal(spec)
+	w.must(err)
+	w.must(os.WriteFile(bundle+"/config.json", data, 0o600))
+}
