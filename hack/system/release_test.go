@@ -1,0 +1,53 @@
+//go:build long
+
+package system
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-containerregistry/pkg/v1/validate"
+
+	"github.com/steadwatch/steadwatch/hack/controlplane"
+)
+
+// TestRelease builds a release twice, in different directories and with different umasks, and checks that its parts
+// agree with each other and with "make deploy".
+func TestRelease(t *testing.T) {
+	helm, repository := tool(t, "helm"), startRegistry(t)+"/steadwatch"
+	release := func(umask string) string {
+		const script = `umask $1; cp -r Makefile LICENSE go.* cmd hack manifests pkg "$2"
+			make -C "$2" release VERSION=v1.2.3 IMAGE=$3`
+		dir := t.TempDir()
+		command := exec.Command("sh", "-ec", script, "sh", umask, dir, repository)
+		command.Dir = "../.."
+		stdout(t, command)
+		return dir + "/bin/v1.2.3/"
+	}
+	first, second := release("022"), release("077")
+	t.Log(read(t, first+"SHA256SUMS"))
+	if diff := cmp.Diff(read(t, first+"SHA256SUMS"), read(t, second+"SHA256SUMS")); diff != "" {
+		t.Errorf("the release is not reproducible:\n%s", diff)
+	}
+
+	install := read(t, first+"install.yaml")
+	rendered := stdout(t, exec.Command(helm, "template", first+"steadwatch-1.2.3.tgz", "--namespace=steadwatch-system"))
+	if diff := cmp.Diff(comparableObjects(t, []byte(install)), comparableObjects(t, rendered)); diff != "" {
+		t.Errorf("-install.yaml +chart:\n%s", diff)
+	}
+	if !strings.Contains(read(t, first+"sbom.cdx.json"), "pkg:golang/k8s.io/client-go@v0.") {
+		t.Error("the SBOM does not list client-go")
+	}
+
+	w := newEmptyWorld(t, controlplane.Config{})
+	deployed := w.deploy("IMAGE="+repository+":v1.2.3", "OVERLAYS=manifests manifests/shard").Containers[0].Image
+	if !strings.Contains(install, "image: "+deployed+"\n") {
+		t.Errorf("install.yaml does not refer to %s", deployed)
+	}
+	for _, architecture := range []string{"amd64", "arm64"} {
+		w.must(validate.Image(w.pull(deployed, architecture)))
+	}
+	stdout(t, w.asAdmin(controlplane.Binary(t, "kubectl"), "apply", "-f", first+"install.yaml"))
+}
