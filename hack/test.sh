@@ -15,7 +15,6 @@ go build -C hack/tools -o ../../bin/ gotest.tools/gotestsum || exit
 events() {
   local module status=0
   for module in . hack/system hack/controller-runtime docs/examples; do
-    [ -d "$module" ] || continue
     go test -C "$module" -json -vet=off -timeout 30m -parallel 8 ./... "$@" || status=1
   done
   return $status
