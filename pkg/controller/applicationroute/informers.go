@@ -135,8 +135,8 @@ func clearTimes(conditions []metav1.Condition) []metav1.Condition {
 	return conditions
 }
 
-// trimService keeps only the port numbers of a Service, in an annotation such as "80 443". A Service can have tens of
-// thousands of ports, which would take megabytes as ServicePorts.
+// trimService keeps only the port numbers of a Service, as a string such as "80 443" in the otherwise unused field
+// ExternalName. Every Service is cached, and one can have tens of thousands of ports: megabytes as ServicePorts.
 func trimService(o informer.Object) {
 	trimMetadata(o)
 	service := o.(*corev1.Service)
@@ -144,11 +144,10 @@ func trimService(o informer.Object) {
 	for _, p := range service.Spec.Ports {
 		ports = append(ports, strconv.Itoa(int(p.Port)))
 	}
-	service.Annotations = map[string]string{"ports": strings.Join(ports, " ")}
-	service.Spec, service.Status = corev1.ServiceSpec{}, corev1.ServiceStatus{}
+	service.Spec, service.Status = corev1.ServiceSpec{ExternalName: strings.Join(ports, " ")}, corev1.ServiceStatus{}
 }
 
 // hasPort reports whether a trimmed Service has a port.
 func hasPort(service *corev1.Service, port int32) bool {
-	return strings.Contains(" "+service.Annotations["ports"]+" ", " "+strconv.Itoa(int(port))+" ")
+	return strings.Contains(" "+service.Spec.ExternalName+" ", " "+strconv.Itoa(int(port))+" ")
 }
