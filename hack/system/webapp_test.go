@@ -214,7 +214,9 @@ func TestDrain(t *testing.T) {
 		}
 		w.create(func(s *v1alpha1.WebAppSpec) { s.DrainTimeout = &metav1.Duration{Duration: timeout} })
 		if !drained { // No garbage collector runs here: the children of the first are still there.
-			w.condition("Ready", "False Conflict")
+			if message := w.condition("Ready", "False ReconcileError"); !strings.Contains(message, "belongs to an earlier WebApp") {
+				t.Error(message)
+			}
 			w.must(w.kube.AppsV1().Deployments(w.ns).Delete(t.Context(), "web", metav1.DeleteOptions{}))
 			w.must(w.kube.CoreV1().Services(w.ns).Delete(t.Context(), "web", metav1.DeleteOptions{}))
 		}
@@ -358,7 +360,7 @@ func TestUndecodableWebApp(t *testing.T) {
 			}
 			w.must(json.Unmarshal([]byte(raw()), &app))
 			if c := meta.FindStatusCondition(app.Status.Conditions, "Ready"); c != nil && c.Status == "False" && c.Reason == "Undecodable" &&
-				len(app.Status.Conditions) == 4 && app.Status.ObservedGeneration == app.Metadata.Generation {
+				meta.IsStatusConditionTrue(app.Status.Conditions, "Stalled") && len(app.Status.Conditions) == 5 && app.Status.ObservedGeneration == app.Metadata.Generation {
 				message = c.Message
 				return ""
 			}
