@@ -22,9 +22,12 @@ demo: ## a rollout and two faults, beside client-go, on a local control plane; C
 test: ## the tests, on a real API server
 	hack/test.sh
 
+# The tests in files with the build tag "long", separated by |.
+LONG_TESTS = $(shell git grep -l '^//go:build long' | xargs sed -n 's/^func \(Test[A-Za-z]*\).*/\1/p' | paste -sd '|' -)
+
 .PHONY: test-long
-test-long: ## also the tests that take minutes: every fault, a reproducible release
-	hack/test.sh -tags long -timeout 90m
+test-long: ## the tests that take minutes: every fault, shards, Helm, a gateway, a reproducible release
+	hack/test.sh -tags long -timeout 90m -run '^($(LONG_TESTS))$$'
 
 .PHONY: compare
 compare: build ## benchmarks beside client-go and controller-runtime; ARGS=-h lists the flags

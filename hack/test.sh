@@ -8,7 +8,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 race=-race
 command -v "$(go env CC | cut -d' ' -f1)" >/dev/null || race=
 
-# gotestsum prints a line per package, followed by the output of each failed and each skipped test.
+# gotestsum prints a line per package, followed by the output of each failed and each skipped test. The logs of
+# the others, such as the table of TestFaults, are in bin/test.json.
 go build -C hack/tools -o ../../bin/ gotest.tools/gotestsum || exit
 
 # events prints the results of all modules as one stream. Tests mostly wait, hence -parallel. "make verify" runs vet.
@@ -19,7 +20,7 @@ events() {
   done
   return $status
 }
-events $race "$@" | bin/gotestsum --format-hide-empty-pkg --raw-command -- cat
+events $race "$@" | bin/gotestsum --format-hide-empty-pkg --jsonfile bin/test.json --raw-command -- cat
 status=$?
 
 echo

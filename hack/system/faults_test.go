@@ -73,8 +73,10 @@ func TestFaults(t *testing.T) {
 	t.Cleanup(func() {
 		t.Log("\n| what is wrong | a change waits: median | at most | restarts |\n| --- | --- | --- | --- |\n" + strings.Join(rows, "\n"))
 	})
+	var trials sync.WaitGroup // all at once, whatever -parallel says: they mostly wait
+	defer trials.Wait()
 	for n, f := range faults {
-		t.Run(fmt.Sprint(n), func(t *testing.T) {
+		trial := func(t *testing.T) {
 			r := newTrial(t, strings.HasPrefix(f.name, "etcd"))
 			r.measure(f)
 			slices.Sort(r.waits)
@@ -85,7 +87,8 @@ func TestFaults(t *testing.T) {
 			if most > f.most {
 				t.Errorf("%s: a change waited for %s", f.name, most)
 			}
-		})
+		}
+		trials.Go(func() { t.Run(fmt.Sprint(n), trial) })
 	}
 }
 
@@ -106,12 +109,11 @@ type trial struct {
 func newTrial(t *testing.T, alone bool) *trial {
 	var w *world
 	if alone {
-		t.Parallel()
 		control := controlplane.ForTest(t, controlplane.Config{})
 		installCRDs(t, control)
 		w = newWorldOn(t, control)
 	} else {
-		w = newWorld(t)
+		w = newWorldOn(t, cluster(t))
 	}
 	w.stop()
 	_, err := binary() // before anybody waits for it
