@@ -161,7 +161,7 @@ func (r release) compile(ctx context.Context, names []string, out io.Writer) err
 	}
 	duration := "a minute or two"
 	if slices.ContainsFunc(names, isKubernetes) {
-		duration = "up to 10 minutes on 2 cores"
+		duration = "10 to 20 minutes on 2 cores"
 	}
 	fmt.Fprintf(out, "compiling %s, once: %s\n", strings.Join(names, ", "), duration)
 	linkerFlags := "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=" + r.version
