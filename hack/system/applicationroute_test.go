@@ -488,6 +488,8 @@ func TestRouteWithoutGatewayAPI(t *testing.T) {
 		w.routeCondition("Progressing", "True WaitingForGateway")
 		w.httpRoute("there", func(*gatewayv1.HTTPRoute) bool { return true })
 		uninstall()
+		// The last event before the CRD goes is not always the HTTPRoute's deletion, so nothing else may enqueue the route.
+		w.patchRoute(`{"hostnames": ["new.example.com"]}`)
 		w.patch(`{"image": "web:2"}`)
 	}
 }
