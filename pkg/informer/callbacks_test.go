@@ -75,3 +75,15 @@ func TestWrappedHandlerReceivesUndecodable(t *testing.T) {
 		t.Errorf("want only metadata, got %+v", o)
 	}
 }
+
+// Without its kind and conditions, reporting on the object would drop the Event and other writers' conditions.
+func TestFailedTransformKeepsKindAndConditions(t *testing.T) {
+	a := newAPI(t, func(int) string {
+		return widgetList(10, widget("a", "u", 9, `{},"status":{"conditions":[{"type":"Ready"}]}`))
+	})
+	i := start[*Widget](t, a.config(), widgets, Options{Transform: func(Object) { panic("x") }})
+	eventually(t, "sync", i.HasSynced)
+	if u := i.Status().Undecodable[key("a")]; u.Kind != "Widget" || len(u.Conditions) != 1 {
+		t.Errorf("%#v", u)
+	}
+}

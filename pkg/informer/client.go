@@ -139,11 +139,14 @@ func (c client) get(ctx context.Context, o metav1.ListOptions) (io.ReadCloser, e
 		SetHeader("Accept", accept).VersionedParams(&o, metav1.ParameterCodec).Stream(ctx)
 }
 
+// transformFunc returns what to keep of an object that was decoded from raw.
+type transformFunc func(o Object, e encoding, raw []byte) Object
+
 // list returns the current objects, each passed through transform. limit is the size of the first page. It
 // calls onError for every failed request, and retries with backoff until ctx is canceled.
 //
 // It never names a resourceVersion: the one that the Reflector knows may be from before a restore of etcd.
-func (c client) list(ctx context.Context, limit int64, transform func(Object) Object,
+func (c client) list(ctx context.Context, limit int64, transform transformFunc,
 	onError func(error)) (*internalversion.List, error) {
 	list := &internalversion.List{}
 	delay := baseRetryDelay
@@ -178,7 +181,7 @@ func (c client) list(ctx context.Context, limit int64, transform func(Object) Ob
 }
 
 // listPage returns one page, or with an error the items that arrived before it.
-func (c client) listPage(ctx context.Context, o metav1.ListOptions, transform func(Object) Object) (internalversion.List, error) {
+func (c client) listPage(ctx context.Context, o metav1.ListOptions, transform transformFunc) (internalversion.List, error) {
 	var page internalversion.List
 	body, err := c.get(ctx, o)
 	if err != nil {
@@ -196,7 +199,7 @@ func (c client) listPage(ctx context.Context, o metav1.ListOptions, transform fu
 			u.SetKind(strings.TrimSuffix(header.Kind, "List"))
 		}
 		if item.GetName() != "" && c.inShard(item) {
-			page.Items = append(page.Items, transform(item))
+			page.Items = append(page.Items, transform(item, encoding, raw))
 		}
 	})
 	// Taking a proxy's error page for an empty list would report every object as deleted.

@@ -93,7 +93,7 @@ func (i *Informer) staleObjects(ctx context.Context) map[cache.ObjectName]string
 }
 
 // nameAndVersion drops all other metadata, which can be hundreds of kilobytes for each object.
-func nameAndVersion(o Object) Object {
+func nameAndVersion(o Object, _ encoding, _ []byte) Object {
 	return &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
 		Namespace: o.GetNamespace(), Name: o.GetName(), ResourceVersion: o.GetResourceVersion(),
 	}}

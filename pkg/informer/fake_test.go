@@ -175,6 +175,6 @@ func clientOf[T Type](t testing.TB, body []byte) client {
 	return c
 }
 
-func unchanged(o Object) Object { return o }
+func unchanged(o Object, _ encoding, _ []byte) Object { return o }
 
 var expired = event("ERROR", `{"kind":"Status","status":"Failure","reason":"Expired","code":410}`)

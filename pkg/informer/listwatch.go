@@ -3,6 +3,7 @@ package informer
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -11,7 +12,6 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -120,11 +120,11 @@ func (l *listWatch) remember(ctx context.Context, o Object, previous map[cache.O
 }
 
 // transform returns an object as it is cached, or an *UndecodableError if a transform fails.
-func (l *listWatch) transform(o Object) Object {
-	if _, ok := o.(*UndecodableError); ok || l.options.Transform == nil && l.extraTransform == nil {
+func (l *listWatch) transform(o Object, e encoding, raw []byte) Object {
+	if _, ok := o.(*UndecodableError); ok {
 		return o
 	}
-	metadata := meta.AsPartialObjectMetadata(o)
+	version := o.GetResourceVersion()
 	err := recoverPanic(func() error {
 		if l.options.Transform != nil {
 			l.options.Transform(o)
@@ -136,11 +136,11 @@ func (l *listWatch) transform(o Object) Object {
 			}
 			o = transformed.(Object)
 		}
-		o.SetResourceVersion(metadata.ResourceVersion) // the Reflector needs it, even if the transform's author does not
+		o.SetResourceVersion(version) // the Reflector needs it, even if the transform's author does not
 		return nil
 	})
 	if err != nil {
-		return &UndecodableError{PartialObjectMetadata: *metadata, Reason: truncate("transform: " + err.Error())}
+		return e.describe(raw, fmt.Errorf("transform: %v", err)) // o may be half transformed
 	}
 	return o
 }
@@ -244,7 +244,7 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	if eventType == watch.Bookmark || !l.inShard(o) {
 		return watch.Bookmark, o, nil // advances the resourceVersion, and stores nothing
 	}
-	o = l.transform(o)
+	o = l.transform(o, encoding, raw)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.remember(d.ctx, o, l.delivered)

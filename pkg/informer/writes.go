@@ -97,7 +97,7 @@ func (t assumingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	written := source.decode(encoding, raw)
 	selected := source.selector.Matches(labels.Set(written.GetLabels())) && source.inShard(written)
 	if selected && (isCached || source.options.FieldSelector == "") { // only the server can evaluate a field selector
-		o := source.transform(written)
+		o := source.transform(written, encoding, raw)
 		inheritLastGood(o, cached)
 		source.assumed.add(store, o)
 	}
