@@ -71,15 +71,15 @@ func (i *Informer) staleObjects(ctx context.Context) map[cache.ObjectName]string
 	metadataClient := i.source.client
 	metadataClient.objectType = metadataType
 	limit := int64(2*len(i.store.ListKeys()) + firstPageSize) // one page: older API servers read further ones from etcd
-	live, err := metadataClient.list(ctx, limit, nameAndVersion, func(err error) {
+	live, err := metadataClient.list(ctx, limit, identityOnly, func(err error) {
 		klog.FromContext(ctx).V(2).Info("Cannot list for the consistency check", "err", err)
 	})
 	if err != nil || live.ResourceVersion == "" { // canceled, or a resource that is computed for each request
 		return nil
 	}
 	stale := map[cache.ObjectName]string{}
-	for _, item := range i.store.List() {
-		stale[cache.MetaObjectToName(item.(Object))] = item.(Object).GetResourceVersion()
+	for _, o := range i.Items() {
+		stale[cache.MetaObjectToName(o)] = o.GetResourceVersion()
 	}
 	for _, item := range live.Items {
 		key := cache.MetaObjectToName(item.(Object))
@@ -92,9 +92,7 @@ func (i *Informer) staleObjects(ctx context.Context) map[cache.ObjectName]string
 	return stale
 }
 
-// nameAndVersion drops all other metadata, which can be hundreds of kilobytes for each object.
-func nameAndVersion(o Object, _ encoding, _ []byte) Object {
-	return &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
-		Namespace: o.GetNamespace(), Name: o.GetName(), ResourceVersion: o.GetResourceVersion(),
-	}}
+// identityOnly drops all other metadata, which can be hundreds of kilobytes for each object.
+func identityOnly(o Object, _ encoding, _ []byte) Object {
+	return &metav1.PartialObjectMetadata{ObjectMeta: Identity(o)}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -23,14 +22,12 @@ func (g gauges) sendNotReady(c *managed) {
 	var kind string
 	reasons := map[string][]string{} // by namespace, one for each object
 	for _, i := range c.primary {
-		undecodable := i.Status().Undecodable
-		for _, o := range undecodable {
-			kind, reasons[o.Namespace] = o.Kind, append(reasons[o.Namespace], "Undecodable")
-		}
-		for _, item := range i.GetIndexer().List() {
-			o := item.(informer.Object)
+		for _, o := range i.Items() {
 			ready := meta.FindStatusCondition(status.Conditions(o), "Ready")
-			if ready != nil && ready.Status != metav1.ConditionTrue && undecodable[cache.MetaObjectToName(o)] == nil {
+			if _, ok := o.(*informer.UndecodableError); ok {
+				ready = &metav1.Condition{Status: metav1.ConditionFalse, Reason: "Undecodable"}
+			}
+			if ready != nil && ready.Status != metav1.ConditionTrue {
 				kind = cmp.Or(o.GetObjectKind().GroupVersionKind().Kind, reflect.TypeOf(o).Elem().Name())
 				reasons[o.GetNamespace()] = append(reasons[o.GetNamespace()], status.Sanitize(ready.Reason))
 			}

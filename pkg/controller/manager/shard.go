@@ -63,12 +63,9 @@ func (m *Manager) watchOtherShards(c *managed, primary informer.Options) cache.I
 }
 
 func keepShardLabel(o informer.Object) {
-	o.(*metav1.PartialObjectMetadata).ObjectMeta = metav1.ObjectMeta{
-		Namespace: o.GetNamespace(),
-		Name:      o.GetName(),
-		UID:       o.GetUID(),
-		Labels:    map[string]string{informer.ShardLabel: o.GetLabels()[informer.ShardLabel]},
-	}
+	kept := informer.Identity(o)
+	kept.Labels = map[string]string{informer.ShardLabel: o.GetLabels()[informer.ShardLabel]}
+	o.(*metav1.PartialObjectMetadata).ObjectMeta = kept
 }
 
 // maxShardSeries bounds a metric whose label values come from tenants.
