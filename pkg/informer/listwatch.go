@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,12 +41,12 @@ type listWatch struct {
 	lastConfirmed     timestamp             // that, or the latest list or successful consistency check
 	lastMiss          timestamp             // the latest failed consistency check
 
+	// Only the Reflector uses these.
+	deletions chan watch.Event // from the latest list, for the next watch: see unseenDeletions
+
 	mu sync.Mutex
 	// delivered has the latest item for each key. It is the source of last good versions, because the store lags behind.
 	delivered map[cache.ObjectName]Object
-	// unlisted has the objects that this process wrote, and that were deleted before a watch or list delivered them.
-	// Listers have returned them, so handlers must learn of the deletion. The next watch starts with that.
-	unlisted  []Object
 	stopWatch context.CancelFunc
 }
 
@@ -87,24 +86,23 @@ func (l *listWatch) relist(ctx context.Context, _ metav1.ListOptions) (runtime.O
 	for _, item := range list.Items {
 		l.remember(ctx, item.(Object), previous)
 	}
-	for _, item := range earlierWrites {
-		l.unlisted = append(l.unlisted, item.(Object))
-	}
-	l.unlisted = slices.DeleteFunc(l.unlisted, func(o Object) bool {
-		key := cache.MetaObjectToName(o)
-		return previous[key] != nil || l.delivered[key] != nil
-	})
+	l.deletions = unseenDeletions(earlierWrites, previous, l.delivered, list.ResourceVersion)
 	return list, nil
 }
 
-// popUnlisted returns a copy of the next unlisted object, or nil.
-func (l *listWatch) popUnlisted() (o Object) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.unlisted) > 0 {
-		o, l.unlisted = l.unlisted[0].DeepCopyObject().(Object), l.unlisted[1:]
+// unseenDeletions returns a closed channel with an event for each object that this process has written, and that was
+// deleted before a watch or list delivered it. Listers have returned it, so handlers must learn of the deletion.
+func unseenDeletions(written []any, before, after map[cache.ObjectName]Object, version string) chan watch.Event {
+	events := make(chan watch.Event, len(written))
+	defer close(events)
+	for _, item := range written {
+		if key := cache.MetaObjectToName(item.(Object)); before[key] == nil && after[key] == nil {
+			deleted := item.(Object).DeepCopyObject().(Object)
+			deleted.SetResourceVersion(version)
+			events <- watch.Event{Type: watch.Deleted, Object: deleted}
+		}
 	}
-	return o
+	return events
 }
 
 // remember records an object that is about to be delivered. The caller holds mu.
@@ -148,6 +146,9 @@ func (l *listWatch) transform(o Object, e encoding, raw []byte) Object {
 // watch retries connection errors for up to 30 seconds. Then it makes the Reflector relist, because lists may work
 // where watches do not, and because etcd may have been restored during a long outage.
 func (l *listWatch) watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+	if len(l.deletions) > 0 {
+		return watch.NewProxyWatcher(l.deletions), nil
+	}
 	l.mu.Lock()
 	l.stopWatch() // releases the context of the previous watch
 	ctx, l.stopWatch = context.WithCancel(ctx)
@@ -165,7 +166,7 @@ func (l *listWatch) watch(ctx context.Context, o metav1.ListOptions) (watch.Inte
 		}
 		l.recordRequest(ctx, err)
 		if err == nil {
-			decoder := &eventDecoder{ctx: ctx, source: l, from: o.ResourceVersion, body: body, reader: bufio.NewReader(body)}
+			decoder := &eventDecoder{ctx: ctx, source: l, body: body, reader: bufio.NewReader(body)}
 			reporter := apierrors.NewClientErrorReporter(http.StatusInternalServerError, http.MethodGet, "ClientWatchDecoding")
 			return watch.NewStreamWatcherWithLogger(klog.FromContext(ctx), decoder, reporter), nil
 		}
@@ -211,7 +212,6 @@ func (l *listWatch) isCRDNotInstalled(err error) bool {
 type eventDecoder struct {
 	ctx    context.Context
 	source *listWatch
-	from   string // the resourceVersion at which it starts
 	body   io.Closer
 	reader *bufio.Reader
 }
@@ -220,10 +220,6 @@ func (d *eventDecoder) Close() { d.body.Close() }
 
 func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	l := d.source
-	if o := l.popUnlisted(); o != nil {
-		o.SetResourceVersion(d.from)
-		return watch.Deleted, o, nil
-	}
 	encoding := detectEncoding(d.reader)
 	eventType, raw, err := encoding.readEvent(d.reader)
 	if err != nil {
