@@ -1,6 +1,8 @@
 package informer
 
 import (
+	"bufio"
+	"io"
 	"reflect"
 	"strings"
 	"testing"
@@ -153,6 +155,13 @@ func TestDecodeList(t *testing.T) {
 		if n != c.items || (err != nil) != c.fails || err == nil && m.ResourceVersion != "5" {
 			t.Errorf("%s: %d items, %v, %v", c.body, n, m, err)
 		}
+	}
+}
+
+// client-go logs any other error, and every watch ends after a few minutes.
+func TestWatchEndsWithEOF(t *testing.T) {
+	if _, _, err := (jsonEncoding{}).readEvent(bufio.NewReader(strings.NewReader("\n"))); err != io.EOF {
+		t.Error(err)
 	}
 }
 

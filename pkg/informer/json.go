@@ -3,9 +3,9 @@ package informer
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/go-json-experiment/json"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -132,10 +132,7 @@ func consume(r *bufio.Reader, want byte) bool {
 // unexpected returns the error for a byte that consume did not find.
 func unexpected(r *bufio.Reader) error {
 	next, err := r.ReadByte()
-	if err != nil {
-		return io.ErrUnexpectedEOF
-	}
-	return fmt.Errorf("invalid character %q in the response", next)
+	return cmp.Or(err, fmt.Errorf("invalid character %q in the response", next))
 }
 
 // unquote is for the names and event types of the API, which have no escape sequences.
