@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -70,7 +71,7 @@ func (l *listWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
 func (l *listWatch) relist(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
 	earlierWrites := l.assumed.objects.List()
-	list, err := l.list(ctx, firstPageSize, l.transform, func(err error) { l.recordRequest(ctx, err) })
+	list, err := l.list(ctx, firstPageSize, l.transformOrReuse, func(err error) { l.recordRequest(ctx, err) })
 	if err != nil {
 		return nil, err
 	}
@@ -139,6 +140,18 @@ func (l *listWatch) transform(o Object, e encoding, raw []byte) Object {
 	})
 	if err != nil {
 		return e.describe(raw, fmt.Errorf("transform: %v", err)) // o may be half transformed
+	}
+	return o
+}
+
+// transformOrReuse is transform, but returns the cached object if that is equal, so that a relist does not double the
+// memory. Equal resourceVersions would not suffice: a new default in a CRD changes objects without a write.
+func (l *listWatch) transformOrReuse(o Object, e encoding, raw []byte) Object {
+	o = l.transform(o, e, raw)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if cached, ok := lastGood(l.delivered[cache.MetaObjectToName(o)]).(Object); ok && reflect.DeepEqual(o, cached) {
+		return cached
 	}
 	return o
 }

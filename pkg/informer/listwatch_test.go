@@ -246,3 +246,22 @@ func TestPagesGrowOnSlowServer(t *testing.T) {
 		}
 	})
 }
+
+// The object "defaulted" changes without a new resourceVersion, as when its CRD gets a new default.
+func TestRelistReusesUnchangedObjects(t *testing.T) {
+	a := newAPI(t, func(n int) string {
+		return widgetList(10+n, widget("same", "s", 8, validSpec), widget("defaulted", "d", 9, fmt.Sprintf(`{"replicas":%d}`, n)))
+	})
+	i := start[*Widget](t, a.config(), widgets, Options{})
+	eventually(t, "sync", i.HasSynced)
+	same, _ := i.Get(key("same"))
+	defaulted, _ := i.Get(key("defaulted"))
+	a.frames <- expired
+	eventually(t, "the relist", func() bool { return i.GetStore().LastStoreSyncResourceVersion() == "12" })
+	if got, err := i.Get(key("same")); err != nil || got != same {
+		t.Errorf("the unchanged object was replaced: %v", err)
+	}
+	if got, err := i.Get(key("defaulted")); err != nil || got == defaulted {
+		t.Errorf("the changed object was kept: %v", err)
+	}
+}
