@@ -1,6 +1,7 @@
 package informer
 
 import (
+	"cmp"
 	"fmt"
 	"runtime/debug"
 	"time"
@@ -96,10 +97,8 @@ func (i *Informer) AddIndexers(indexers cache.Indexers) error {
 			return values, nil
 		}
 	}
-	if err := i.sharedIndexInformer.AddIndexers(guarded); err != nil {
-		return err
-	}
-	return i.source.assumed.objects.AddIndexers(guarded)
+	// Both are always called, so that of two concurrent callers the one that fails can rely on the index too.
+	return cmp.Or(i.sharedIndexInformer.AddIndexers(guarded), i.source.assumed.objects.AddIndexers(guarded))
 }
 
 func defaultIndexers() cache.Indexers {
