@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/sharding"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -173,7 +174,7 @@ func (c client) list(ctx context.Context, limit int64, transform transformFunc,
 		if received := int64(len(page.Items)); received > 0 || apierrors.IsTimeout(err) {
 			limit = max(received*3/4, 1) // the page may have taken too long
 		}
-		if !sleepWithJitter(ctx, delay) {
+		if !sleep(ctx, wait.Jitter(delay, 1)) {
 			return nil, err
 		}
 		delay = min(2*delay, maxRetryDelay)

@@ -42,7 +42,7 @@ func (i *Informer) runConsistencyChecks(ctx context.Context) {
 		}
 		if missed := i.countMissedEvents(ctx); missed > 0 {
 			klog.FromContext(ctx).Error(nil, "Cache is stale, relisting", "objects", missed)
-			i.source.forceRelist()
+			i.source.markStale()
 		} else {
 			i.source.lastConfirmed.touch()
 		}
@@ -58,7 +58,7 @@ func (i *Informer) watchIsDead() bool {
 // countMissedEvents counts the objects that are stale in two comparisons, and were not updated in between.
 func (i *Informer) countMissedEvents(ctx context.Context) int {
 	before := i.staleObjects(ctx)
-	if len(before) == 0 || !sleepWithJitter(ctx, eventGracePeriod) {
+	if len(before) == 0 || !sleep(ctx, wait.Jitter(eventGracePeriod, 1)) {
 		return 0
 	}
 	after := i.staleObjects(ctx)

@@ -26,6 +26,11 @@ const (
 	maxRetryDelay  = 15 * time.Second
 )
 
+// pollInterval is the time between relists while every watch fails. Left to its backoff, the Reflector would send a burst
+// of lists and then wait for up to a minute. It resets that backoff every 2 minutes, so at this rate the backoff stays
+// below the interval.
+const pollInterval = 30 * time.Second
+
 // listWatch is the Reflector's ListerWatcher. It yields transformed objects and UndecodableErrors.
 //
 // When a watch ends, the Reflector opens the next one at the last resourceVersion. When one fails, it relists.
@@ -37,13 +42,14 @@ type listWatch struct {
 	checkRequests  chan struct{} // for a consistency check
 
 	requestErr        atomic.Pointer[error] // of the latest request
-	needsRelist       atomic.Bool           // a consistency check has failed since the last list
+	needsRelist       atomic.Bool           // markStale was called since the last list
 	lastWatchActivity timestamp             // the latest event or bookmark
 	lastConfirmed     timestamp             // that, or the latest list or successful consistency check
-	lastMiss          timestamp             // the latest failed consistency check
+	lastMiss          timestamp             // the latest call of markStale
 
 	// Only the Reflector uses these.
-	deletions chan watch.Event // from the latest list, for the next watch: see unseenDeletions
+	lastRelist time.Time        // when it began, or zero if the next one need not wait for pollInterval
+	deletions  chan watch.Event // from the latest list, for the next watch: see unseenDeletions
 
 	mu sync.Mutex
 	// delivered has the latest item for each key. It is the source of last good versions, because the store lags behind.
@@ -69,7 +75,19 @@ func newListWatch(c client) *listWatch {
 // and wait forever if the bookmark at their end got lost (kubernetes/kubernetes#140890).
 func (l *listWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
-func (l *listWatch) relist(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
+// throttle delays a relist for up to pollInterval if no watch has delivered anything since the previous one.
+func (l *listWatch) throttle(ctx context.Context) {
+	if left := pollInterval - time.Since(l.lastRelist); left > 0 && l.lastRelist.After(l.lastWatchActivity.get()) {
+		l.markStale()
+		sleep(ctx, left)
+	}
+	l.lastRelist = time.Now()
+}
+
+func (l *listWatch) relist(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+	if isInitialList := o.ResourceVersion == "0"; !isInitialList {
+		l.throttle(ctx)
+	}
 	earlierWrites := l.assumed.objects.List()
 	list, err := l.list(ctx, firstPageSize, l.transformOrReuse, func(err error) { l.recordRequest(ctx, err) })
 	if err != nil {
@@ -175,7 +193,7 @@ func (l *listWatch) watch(ctx context.Context, o metav1.ListOptions) (watch.Inte
 	for delay := baseRetryDelay; delay <= maxRetryDelay && !l.needsRelist.Load(); delay *= 2 {
 		body, err := l.get(ctx, o)
 		if apierrors.IsMethodNotSupported(err) {
-			return nil, err // the resource cannot be watched, so the Reflector polls it
+			break // the resource cannot be watched, so the Reflector polls it
 		}
 		l.recordRequest(ctx, err)
 		if err == nil {
@@ -183,15 +201,16 @@ func (l *listWatch) watch(ctx context.Context, o metav1.ListOptions) (watch.Inte
 			reporter := apierrors.NewClientErrorReporter(http.StatusInternalServerError, http.MethodGet, "ClientWatchDecoding")
 			return watch.NewStreamWatcherWithLogger(klog.FromContext(ctx), decoder, reporter), nil
 		}
-		if isAPIError(err) || !sleepWithJitter(ctx, delay) {
+		if isAPIError(err) || !sleep(ctx, wait.Jitter(delay, 1)) {
 			return nil, err
 		}
 	}
+	l.lastRelist = time.Time{}
 	return nil, apierrors.NewResourceExpired("the cache needs a relist")
 }
 
-// forceRelist ends the watch and fails the next one, so that the Reflector relists.
-func (l *listWatch) forceRelist() {
+// markStale records that the watch misses events. It ends the watch and fails the next one, so that the Reflector relists.
+func (l *listWatch) markStale() {
 	l.lastMiss.touch()
 	l.needsRelist.Store(true)
 	l.mu.Lock()
@@ -263,12 +282,12 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	return eventType, o, nil
 }
 
-// sleepWithJitter sleeps for one to two times delay. It returns false as soon as ctx is canceled.
-func sleepWithJitter(ctx context.Context, delay time.Duration) bool {
+// sleep returns false as soon as ctx is canceled.
+func sleep(ctx context.Context, delay time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-time.After(wait.Jitter(delay, 1)):
+	case <-time.After(delay):
 		return true
 	}
 }

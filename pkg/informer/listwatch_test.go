@@ -15,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
 )
 
 const validSpec, invalidSpec = `{"timeout":"5s"}`, `{"timeout":"5 minutes"}`
@@ -263,5 +264,52 @@ func TestRelistReusesUnchangedObjects(t *testing.T) {
 	}
 	if got, err := i.Get(key("defaulted")); err != nil || got == defaulted {
 		t.Errorf("the changed object was kept: %v", err)
+	}
+}
+
+// However watches fail, the cache is relisted steadily, and is reported as stale in between.
+func TestRelistsWhileWatchesFail(t *testing.T) {
+	for name, failure := range map[string]struct {
+		code int
+		body string
+	}{
+		"ends at once": {http.StatusOK, ""},
+		"error event":  {http.StatusOK, expired},
+		"error page":   {http.StatusOK, "<html>"},
+		"gone":         {http.StatusGone, ""},
+		"forbidden":    {http.StatusForbidden, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				lists := make(chan time.Time, 1000)
+				respond := roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+					code, body := http.StatusOK, widgetList(10)
+					if r.URL.Query().Has("watch") {
+						code, body = failure.code, failure.body
+					} else if !strings.Contains(r.Header.Get("Accept"), "as=") { // not a consistency check
+						lists <- time.Now()
+					}
+					return &http.Response{StatusCode: code, Body: io.NopCloser(strings.NewReader(body))}, nil
+				})
+				i, err := New[*Widget](&rest.Config{Transport: respond}, widgets, Options{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				// The default handler is throttled by a global timestamp, which is far ahead of the fake clock.
+				_ = i.SetWatchErrorHandler(func(*cache.Reflector, error) {})
+				go i.RunWithContext(klog.NewContext(t.Context(), klog.Logger{}))
+				time.Sleep(10 * time.Minute)
+				if len(lists) < 20 || len(lists) > 22 || i.Status().Error == "" {
+					t.Errorf("%d lists, and the error %q", len(lists), i.Status().Error)
+				}
+				for previous := <-lists; len(lists) > 0; {
+					next := <-lists
+					if next.Sub(previous) > pollInterval {
+						t.Errorf("%v between two lists", next.Sub(previous))
+					}
+					previous = next
+				}
+			})
+		})
 	}
 }
