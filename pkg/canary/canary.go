@@ -27,6 +27,9 @@ import (
 	"k8s.io/klog/v2"
 )
 
+// deliveryTimeout is how long a watch may take before a write counts as missed. A healthy one takes milliseconds.
+const deliveryTimeout = 10 * time.Second
+
 // Canary writes a Lease and watches it. Set the fields before use. The methods are safe for concurrent use.
 type Canary struct {
 	// Leases is the client for the namespace of the Lease, and Name its name. Both are required.
@@ -36,7 +39,8 @@ type Canary struct {
 	Interval time.Duration
 	// UnhealthyAfter is how long writes may go unobserved before Check fails. The default is 5 minutes.
 	UnhealthyAfter time.Duration
-	// OnMissed, if set, is called whenever a write was not observed within Interval. Other watches may be dead too.
+	// OnMissed, if set, is called whenever a write was not observed within 10 seconds, or Interval if that is shorter.
+	// Other watches may be dead too.
 	OnMissed func()
 
 	mu           sync.Mutex
@@ -53,12 +57,16 @@ func (c *Canary) Run(ctx context.Context) {
 	cache.WaitFor(ctx, "", informer.HasSyncedChecker()) // or the list might swallow the first write
 
 	interval := cmp.Or(c.Interval, time.Minute)
-	wait.UntilWithContext(ctx, func(ctx context.Context) {
-		if c.missingFor() > 0 && c.OnMissed != nil {
-			c.OnMissed()
-		}
+	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
 		if err := c.write(ctx, interval/2); err != nil && ctx.Err() == nil {
 			klog.FromContext(ctx).Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(min(deliveryTimeout, interval)):
+			if c.missingFor() > 0 && c.OnMissed != nil {
+				c.OnMissed()
+			}
 		}
 	}, interval)
 	running.Wait()

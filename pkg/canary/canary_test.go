@@ -44,11 +44,11 @@ func TestCheck(t *testing.T) {
 			delivering, healthy bool
 			minutes, missed     int32
 		}{
-			{"no write was ever observed", false, true, 10, 10},
-			{"the watch starts to work", true, true, 10, 1},
-			{"the first missing write is 4.5 minutes old", false, true, 5, 4},
+			{"no write was ever observed", false, true, 10, 11},
+			{"the watch starts to work", true, true, 10, 0},
+			{"the first missing write is 4.5 minutes old", false, true, 5, 5},
 			{"it is 5.5 minutes old", false, false, 1, 1},
-			{"the watch works again", true, true, 1, 1},
+			{"the watch works again", true, true, 1, 0},
 		} {
 			delivering.Store(step.delivering)
 			time.Sleep(time.Duration(step.minutes) * time.Minute)
