@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -100,7 +101,6 @@ type trial struct {
 	restarts   int
 
 	mu      sync.Mutex
-	paused  bool
 	changes map[int]time.Time // that the Deployment does not have yet, by the number in the image
 	waits   []time.Duration
 }
@@ -144,7 +144,8 @@ func (r *trial) measure(f fault) {
 	}
 }
 
-// kubelet starts the controller again 10 seconds after it has ended, and ends it when /healthz has failed for a minute.
+// kubelet starts the controller again 10 seconds after it has ended, and sends it SIGTERM when /healthz has failed for
+// a minute.
 func (r *trial) kubelet(ctx context.Context) {
 	for ; ctx.Err() == nil; r.restarts++ {
 		p, ended := r.run(r.kubeconfig), make(chan struct{})
@@ -162,7 +163,8 @@ func (r *trial) kubelet(ctx context.Context) {
 			}
 		}
 		r.Log("restarted:", p.logged())
-		_ = p.Process.Kill()
+		_ = p.Process.Signal(syscall.SIGTERM)
+		<-ended
 		time.Sleep(10 * time.Second)
 	}
 }
