@@ -50,7 +50,7 @@ type ControlPlane struct {
 	etcd, apiServer *process
 }
 
-// Start starts a control plane and returns when it answers. It runs until Stop,
+// Start starts a control plane and returns when it responds. It runs until Stop,
 // whatever becomes of ctx.
 func Start(ctx context.Context, config Config) (*ControlPlane, error) {
 	if config.Out == nil {

@@ -44,26 +44,26 @@ func (c *ControlPlane) etcdData() string { return filepath.Join(c.config.Dir, "e
 // EtcdGet reads a key past the API server. A custom resource is JSON and has the
 // key /registry/GROUP/RESOURCE/NAMESPACE/NAME. The value is nil if there is none.
 func (c *ControlPlane) EtcdGet(ctx context.Context, key string) (value []byte, err error) {
-	var answer struct {
+	var result struct {
 		Kvs []struct{ Value []byte }
 	}
-	err = c.etcdCall(ctx, "range", map[string][]byte{"key": []byte(key)}, &answer)
-	if err != nil || len(answer.Kvs) == 0 {
+	err = c.etcdCall(ctx, "range", map[string][]byte{"key": []byte(key)}, &result)
+	if err != nil || len(result.Kvs) == 0 {
 		return nil, err
 	}
-	return answer.Kvs[0].Value, nil
+	return result.Kvs[0].Value, nil
 }
 
 // EtcdPut writes a key past the API server, which would refuse some values, and
 // returns the new revision.
 func (c *ControlPlane) EtcdPut(ctx context.Context, key string, value []byte) (revision int64, err error) {
-	var answer struct {
+	var result struct {
 		Header struct {
 			Revision int64 `json:",string"`
 		}
 	}
-	err = c.etcdCall(ctx, "put", map[string][]byte{"key": []byte(key), "value": value}, &answer)
-	return answer.Header.Revision, err
+	err = c.etcdCall(ctx, "put", map[string][]byte{"key": []byte(key), "value": value}, &result)
+	return result.Header.Revision, err
 }
 
 // etcdCall uses etcd's JSON gateway, which needs no client library.
@@ -72,14 +72,14 @@ func (c *ControlPlane) etcdCall(ctx context.Context, method string, in, out any)
 	if err != nil {
 		return err
 	}
-	answer, err := c.request(ctx, http.MethodPost, c.etcdURL+"/v3/kv/"+method, body)
+	result, err := c.request(ctx, http.MethodPost, c.etcdURL+"/v3/kv/"+method, body)
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(answer, out)
+	return json.Unmarshal(result, out)
 }
 
-// request returns the body of an answer with status 200.
+// request returns the body of a response with status 200.
 func (c *ControlPlane) request(ctx context.Context, method, url string, body []byte) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
@@ -90,11 +90,11 @@ func (c *ControlPlane) request(ctx context.Context, method, url string, body []b
 		return nil, err
 	}
 	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
+	result, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s %s: %s: %s", method, url, response.Status, answer)
+		err = fmt.Errorf("%s %s: %s: %s", method, url, response.Status, result)
 	}
-	return answer, err
+	return result, err
 }
 
 // Snapshot copies etcd's data into a new folder, for Restore. It restarts etcd,

@@ -27,7 +27,7 @@ type process struct {
 	args   []string
 	dir    string // of the control plane
 	detach bool
-	ready  func(context.Context) error // nil once it answers
+	ready  func(context.Context) error // nil once it responds
 
 	mu      sync.Mutex
 	cmd     *exec.Cmd
@@ -49,7 +49,7 @@ func (c *ControlPlane) newProcess(name string, ready func(context.Context) error
 }
 
 // start starts a process, or starts it again with the same port and data, and
-// waits until it answers.
+// waits until it responds.
 func (p *process) start(ctx context.Context) error {
 	if err := p.run(); err != nil {
 		return fmt.Errorf("start %s: %w", p.name, err)

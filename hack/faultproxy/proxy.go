@@ -28,9 +28,9 @@ type Rule struct {
 	URL  string // such as "watch=true"
 	Open bool   // only for watches that are open now
 
-	// Answer is the HTTP status that requests are answered with, without a body. Open watches end.
-	Answer int
-	// Freeze leaves requests without an answer. Watches stay open and bring nothing more.
+	// Status is the HTTP status of each response, which has no body. Open watches end.
+	Status int
+	// Freeze leaves requests without a response. Watches stay open and deliver nothing more.
 	Freeze bool
 	// Connection, with Freeze, does that to all requests over the same connections as the watches that are open now.
 	Connection bool
@@ -130,9 +130,9 @@ func (p *Proxy) Add(rule Rule) {
 
 func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	switch rule := p.rule(r); {
-	case rule.Answer != 0:
+	case rule.Status != 0:
 		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(rule.Answer)
+		w.WriteHeader(rule.Status)
 	case rule.Freeze && !r.URL.Query().Has("watch"):
 		<-r.Context().Done()
 	default:
@@ -159,7 +159,7 @@ type watch struct {
 	request *http.Request
 }
 
-// open is called for each answer of the API server.
+// open is called for each response of the API server.
 func (p *Proxy) open(r *http.Response) error {
 	if !r.Request.URL.Query().Has("watch") || r.StatusCode != http.StatusOK {
 		return nil

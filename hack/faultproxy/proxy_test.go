@@ -120,8 +120,8 @@ func TestFreezeConnection(t *testing.T) {
 func TestAnswer(t *testing.T) {
 	w := newWorld(t)
 	open := w.open()
-	w.Add(faultproxy.Rule{URL: "timeoutSeconds=5", Answer: 200})
-	w.Add(faultproxy.Rule{URL: "watch=true", Answer: 410})
+	w.Add(faultproxy.Rule{URL: "timeoutSeconds=5", Status: 200})
+	w.Add(faultproxy.Rule{URL: "watch=true", Status: 410})
 	w.expect(open, "")
 	if _, err := w.Watch(t.Context(), metav1.ListOptions{}); !apierrors.IsGone(err) {
 		t.Errorf("got %v, want Gone", err)

@@ -41,10 +41,10 @@ var faults = []fault{
 		r.proxy.Add(faultproxy.Rule{URL: "watch=true", Freeze: true})
 	}},
 	{"every watch ends as soon as it is opened", 3 * time.Minute, func(r *trial) {
-		r.proxy.Add(faultproxy.Rule{URL: "watch=true", Answer: http.StatusOK})
+		r.proxy.Add(faultproxy.Rule{URL: "watch=true", Status: http.StatusOK})
 	}},
-	{"every watch is answered with 410", 3 * time.Minute, func(r *trial) {
-		r.proxy.Add(faultproxy.Rule{URL: "watch=true", Answer: http.StatusGone})
+	{"every watch fails with 410", 3 * time.Minute, func(r *trial) {
+		r.proxy.Add(faultproxy.Rule{URL: "watch=true", Status: http.StatusGone})
 	}},
 	{"the API server is down for 5 minutes", 60 * time.Second, func(r *trial) {
 		r.proxy.Close()
@@ -62,7 +62,7 @@ var faults = []fault{
 		r.over()
 	}},
 	{"the permission for the canary's Lease is missing", 5 * time.Second, func(r *trial) {
-		r.proxy.Add(faultproxy.Rule{URL: "steadwatch-canary", Answer: http.StatusForbidden})
+		r.proxy.Add(faultproxy.Rule{URL: "steadwatch-canary", Status: http.StatusForbidden})
 	}},
 }
 

@@ -86,10 +86,10 @@ func TestHealthz(t *testing.T) {
 		{"/healthz?verbose", []Check{fine}, 200, "[+]fine ok\nhealthz check passed\n"},
 		{"/readyz", []Check{fine, broken}, 503, "[+]fine ok\n[-]broken failed: no watch\nreadyz check failed"},
 	} {
-		answer := httptest.NewRecorder()
-		Healthz(c.checks...).ServeHTTP(answer, httptest.NewRequest("GET", c.url, nil))
-		if got := strings.TrimSuffix(answer.Body.String(), "\n"); answer.Code != c.code || got != strings.TrimSuffix(c.want, "\n") {
-			t.Errorf("%s: %d %q, want %d %q", c.url, answer.Code, got, c.code, c.want)
+		response := httptest.NewRecorder()
+		Healthz(c.checks...).ServeHTTP(response, httptest.NewRequest("GET", c.url, nil))
+		if got := strings.TrimSuffix(response.Body.String(), "\n"); response.Code != c.code || got != strings.TrimSuffix(c.want, "\n") {
+			t.Errorf("%s: %d %q, want %d %q", c.url, response.Code, got, c.code, c.want)
 		}
 	}
 }

@@ -215,7 +215,7 @@ func (o *operator) relistPeakRSS(n int) float64 {
 	before := o.serverMetric(serverLists)
 	o.measureStart("proxied", n, "--kubeconfig="+kubeconfig)
 	synced := o.serverMetric(serverLists)
-	proxy.Add(faultproxy.Rule{URL: "watch=true", Answer: 410})
+	proxy.Add(faultproxy.Rule{URL: "watch=true", Status: 410})
 	return o.settle(o.process, func() bool { return o.serverMetric(serverLists)-synced >= synced-before })[peakRSS]
 }
 
