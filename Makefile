@@ -16,7 +16,7 @@ build: ## compile bin/controller and bin/kubectl-steadwatch
 
 .PHONY: demo
 demo: ## a rollout and two faults, beside client-go, on a local control plane; Ctrl-C cleans up
-	go build -o bin/ ./cmd/controller ./hack/demo && bin/demo
+	hack/controlplane/build.sh -ldflags=-w -o bin/ ./cmd/controller ./hack/demo && bin/demo
 
 .PHONY: test
 test: ## the tests, on a real API server

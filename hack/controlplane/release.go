@@ -153,21 +153,20 @@ func fetch(ctx context.Context, url string, to io.Writer) error {
 	return err
 }
 
-// compile builds programs with the same flags as a plain "go build", so that it
-// shares the packages that it has compiled with the controller's own build.
+// compile builds programs with build.sh.
 func (r release) compile(ctx context.Context, names []string, out io.Writer) error {
 	if len(names) == 0 {
 		return nil
 	}
 	duration := "a minute or two"
 	if slices.ContainsFunc(names, isKubernetes) {
-		duration = "10 to 20 minutes on 2 cores"
+		duration = "about 7 minutes on 2 cores"
 	}
 	fmt.Fprintf(out, "compiling %s, once: %s\n", strings.Join(names, ", "), duration)
 	linkerFlags := "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=" + r.version
 	for _, name := range names {
 		err := r.install(name, func(file *os.File) error {
-			cmd := exec.CommandContext(ctx, "go", "build", "-o", file.Name(), linkerFlags, mainPackages[name])
+			cmd := exec.CommandContext(ctx, "../build.sh", "-o", file.Name(), linkerFlags, mainPackages[name])
 			cmd.Dir = r.module
 			cmd.Env = append(os.Environ(), "GOWORK=off")
 			// It removes its temporary files when it is interrupted.
