@@ -51,7 +51,6 @@ type diagnosis struct {
 	Do      string    // never taken from a message
 	Since   time.Time `json:",omitzero"`
 	Steps   []step    `json:",omitempty"` // only for a single object
-	version string    // of the cached object, if this is the result of queryLive
 }
 
 // sanitized returns d as it may be shown.
@@ -68,19 +67,17 @@ var defaultAdvice = map[verdict]string{
 	converged:   "There is nothing to do.",
 }
 
-// diagnose decides the verdict on an object, for both the page and the terminal. o is nil if it is not cached.
-func (s *snapshot) diagnose(key cache.ObjectName, o metav1.Object) diagnosis {
-	d := s.firstProblem(key, o)
+// diagnose decides the verdict on an object, for both the page and the terminal. o is nil if it is not cached. live is
+// the result of queryLive, or zero.
+func (s *snapshot) diagnose(key cache.ObjectName, o metav1.Object, live diagnosis) diagnosis {
+	d := s.firstProblem(key, o, live)
 	d.Key, d.Do = key.String(), cmp.Or(d.Do, defaultAdvice[d.Verdict])
 	return d
 }
 
 // firstProblem stops at the first stage with a problem, because later stages depend on it.
-func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object) diagnosis {
-	e, live := s.entries[key], s.live[key]
-	if live.version != versionOf(o) {
-		live = diagnosis{}
-	}
+func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object, live diagnosis) diagnosis {
+	e := s.entries[key]
 	undecodable, _ := o.(*informer.UndecodableError)
 	switch caches := s.diagnoseCaches(key); {
 	case s.standby.Verdict != "":

@@ -70,7 +70,7 @@ func TestDiagnose(t *testing.T) {
 			watches:  []informer.Status{{Resource: "webapps", Namespace: "prod"}, {Resource: "webapps", Namespace: "test", Error: "forbidden"}},
 			entries:  map[cache.ObjectName]controller.Entry{key: x.entry},
 		}
-		f := s.diagnose(key, app).sanitized()
+		f := s.diagnose(key, app, diagnosis{}).sanitized()
 		if got := string(f.Verdict) + " at " + f.Stage + ": " + f.Why + " → " + f.Do; got != x.want {
 			t.Errorf("%q, %s: %s\nwant %s", x.conditions, x.entry.Last.Reason, got, x.want)
 		}

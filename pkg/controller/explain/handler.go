@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/leaderelection"
+	"k8s.io/utils/lru"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
@@ -43,7 +44,7 @@ func Handler(config *rest.Config, leader *leaderelection.LeaderElector, controll
 	var all views
 	for _, c := range controllers {
 		all = append(all, &controllerView{Controller: c, leader: leader, kube: kube, dynamic: dynamicClient,
-			live: map[cache.ObjectName]diagnosis{}})
+			live: lru.New(1000)})
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
@@ -131,7 +132,10 @@ func (all views) pipeline(w http.ResponseWriter, r *http.Request) {
 	only, find := verdict(r.FormValue("verdict")), strings.ToLower(r.FormValue("find"))
 	count, objects := map[verdict]int{}, []diagnosis{}
 	for _, o := range v.objects() {
-		d := s.diagnose(cache.MetaObjectToName(o), o)
+		key := cache.MetaObjectToName(o)
+		remembered, _ := v.live.Get(objectVersion{key, o.GetResourceVersion()})
+		live, _ := remembered.(diagnosis)
+		d := s.diagnose(key, o, live)
 		count[d.Verdict]++
 		if (only == "" || only == d.Verdict) && (find == "" || strings.Contains(strings.ToLower(d.Key+" "+d.Why), find)) {
 			objects = append(objects, d)

@@ -3,7 +3,6 @@ package explain
 import (
 	"context"
 	"fmt"
-	"maps"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -18,16 +17,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
-
-// remember stores the result of queryLive, and drops those of objects that have since changed or left the cache.
-func (v *controllerView) remember(key cache.ObjectName, d diagnosis) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.live[key] = d
-	maps.DeleteFunc(v.live, func(key cache.ObjectName, d diagnosis) bool {
-		return d.Why == "" || d.version == "" || d.version != versionOf(v.object(key))
-	})
-}
 
 // queryLive asks the API server what the process cannot know: whether an object is outside its selectors, whether the
 // cache has missed a change, and why pods are not ready. The diagnosis is zero if none of that applies.

@@ -1,9 +1,7 @@
 package explain
 
 import (
-	"maps"
 	"strings"
-	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -11,6 +9,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/leaderelection"
+	"k8s.io/utils/lru"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -36,8 +35,14 @@ type controllerView struct {
 	kube    kubernetes.Interface
 	dynamic dynamic.Interface
 
-	mu   sync.Mutex
-	live map[cache.ObjectName]diagnosis // the results of queryLive, so that the page's list agrees with them
+	// live has recent results of queryLive, so that the page's list agrees with an explanation. The key is an
+	// objectVersion, so a result no longer applies once its object has changed.
+	live *lru.Cache
+}
+
+type objectVersion struct {
+	key     cache.ObjectName
+	version string
 }
 
 func (v *controllerView) name() string { return v.Resource.GroupResource().String() }
@@ -53,19 +58,10 @@ func (v *controllerView) primary(namespace string) *informer.Informer {
 }
 
 // objects returns the cached objects, with an *informer.UndecodableError for each that fails to decode.
-func (v *controllerView) objects() (all []metav1.Object) {
+func (v *controllerView) objects() (all []informer.Object) {
 	for _, i := range v.Informers {
-		if i != v.primary(i.Namespace()) {
-			continue
-		}
-		undecodable := i.Status().Undecodable
-		for _, o := range undecodable {
-			all = append(all, o)
-		}
-		for _, o := range i.GetIndexer().List() {
-			if o := o.(metav1.Object); undecodable[cache.MetaObjectToName(o)] == nil {
-				all = append(all, o)
-			}
+		if i == v.primary(i.Namespace()) {
+			all = append(all, i.Items()...)
 		}
 	}
 	return all
@@ -91,7 +87,6 @@ type snapshot struct {
 	standby  diagnosis // of all objects, while this process is not the leader
 	watches  []informer.Status
 	entries  map[cache.ObjectName]controller.Entry
-	live     map[cache.ObjectName]diagnosis
 }
 
 func (v *controllerView) snapshot() *snapshot {
@@ -102,9 +97,6 @@ func (v *controllerView) snapshot() *snapshot {
 	for _, e := range v.Queue.Entries() {
 		s.entries[e.Key] = e
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	s.live = maps.Clone(v.live)
 	return s
 }
 
