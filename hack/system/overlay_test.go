@@ -42,6 +42,14 @@ func TestShardOverlay(t *testing.T) {
 		}
 		return ""
 	})
+
+	// No Role names the Lease of a shard that was never deployed.
+	explanation := "http://" + p.debug + "/debug/explain?kind=webapp&key=" + w.ns
+	w.applyWebApp("typo", "steadwatch.tejo.dev/shard: bleu", "")
+	w.responds(explanation+"/typo", `blocked: it belongs to shard "bleu", which is not running`)
+	w.applyWebApp("empty", `steadwatch.tejo.dev/shard: ""`, "")
+	w.responds(explanation+"/empty", "blocked: no shard selects the empty label")
+
 	if strings.Contains(get("http://"+p.metrics+"/metrics"), `code="403"`) || strings.Contains(p.logged(), "forbidden") {
 		t.Error("a permission is missing")
 	}

@@ -42,19 +42,20 @@ rules:
   resources: [pods]
   verbs: [list]
 ---
-# Two Leases: one says who leads, the other is written by the leader to see it come back by a watch.
+# The Leases for leader election and for the watch canary.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: steadwatch-leases
 rules:
+# /debug/explain gets the Lease of whichever shard an object names, to say whether that shard is running.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
-  verbs: [create]
+  verbs: [get, create]
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [steadwatch, steadwatch-canary]
-  verbs: [get, update]
+  verbs: [update]
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [steadwatch-canary]

@@ -1,4 +1,4 @@
-# Access to the shard's leader election and canary Leases. The base installation already allows creating them.
+# Access to the shard's leader election and canary Leases. The base installation already allows get and create.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -7,7 +7,7 @@ rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [steadwatch-shard-blue, steadwatch-shard-blue-canary]
-  verbs: [get, update]
+  verbs: [update]
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [steadwatch-shard-blue-canary]

@@ -40,7 +40,7 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	for _, r := range requirements {
 		matches := r.Matches(labels.Set(live.GetLabels()))
 		if !matches && r.Key() == informer.ShardLabel {
-			return v.queryShard(ctx, live.GetLabels()[informer.ShardLabel])
+			return v.queryShard(ctx, live)
 		}
 		excluded = excluded || !matches
 	}
@@ -59,25 +59,27 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 }
 
 // queryShard explains an object of another shard. The diagnosis is valid even if that shard's Lease cannot be read.
-func (v *controllerView) queryShard(ctx context.Context, shard string) (diagnosis, error) {
+func (v *controllerView) queryShard(ctx context.Context, live metav1.Object) (diagnosis, error) {
+	shard, labeled := live.GetLabels()[informer.ShardLabel]
 	d := diagnosis{Verdict: unknown, Stage: atCache, Why: fmt.Sprintf("it belongs to shard %q", shard),
 		Do: "Ask the leader of that shard. If there is none, start the shard or change the label " + informer.ShardLabel + "."}
-	if shard == "" {
+	if !labeled {
 		d.Why = "it belongs to the default shard"
+	} else if shard == "" {
+		return diagnosis{Verdict: blocked, Stage: atCache, Why: "no shard selects the empty label " + informer.ShardLabel}, nil
 	}
 	if v.ShardLease == nil || v.leader == nil {
 		return d, nil
 	}
 	key := v.ShardLease(shard)
 	lease, err := v.kube.CoordinationV1().Leases(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
-	if err == nil {
-		record := resourcelock.LeaseSpecToLeaderElectionRecord(&lease.Spec)
-		if record.HolderIdentity != "" && time.Since(record.RenewTime.Time).Seconds() < float64(record.LeaseDurationSeconds) {
-			d.Why, d.Do = d.Why+", whose leader is "+record.HolderIdentity, "Ask the leader of that shard."
-			return d, nil
-		}
-	} else if !apierrors.IsNotFound(err) {
+	if err != nil && !apierrors.IsNotFound(err) {
 		return d, err
+	}
+	record := resourcelock.LeaseSpecToLeaderElectionRecord(&lease.Spec) // empty if there is no Lease
+	if record.HolderIdentity != "" && time.Since(record.RenewTime.Time).Seconds() < float64(record.LeaseDurationSeconds) {
+		d.Why, d.Do = d.Why+", whose leader is "+record.HolderIdentity, "Ask the leader of that shard."
+		return d, nil
 	}
 	d.Verdict, d.Why = blocked, d.Why+", which is not running"
 	d.Do = "Start that shard, or change the label " + informer.ShardLabel + "."
