@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"fmt"
 	"net/http/httptest"
 	"os"
 	"regexp"
@@ -106,16 +107,27 @@ func TestFilesOfThePage(t *testing.T) {
 }
 
 func TestKind(t *testing.T) {
-	config, resource := &rest.Config{Host: "localhost:1"}, schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "proxies"}
-	proxies, err := informer.New[*metav1.PartialObjectMetadata](config, resource, informer.Options{})
-	if err != nil {
-		t.Fatal(err)
+	var controllers []Controller
+	for n, name := range []string{"proxies.example.com", "services.example.com", "services", "podtemplates", "pods"} {
+		queue := controller.NewQueue(fmt.Sprint("queue-", n), controller.Options{})
+		defer queue.ShutDown()
+		controllers = append(controllers, Controller{Resource: schema.ParseGroupResource(name).WithVersion("v1"), Queue: queue})
 	}
-	page := Handler(config, nil, Controller{Resource: resource, Queue: controller.NewQueue("nginx", controller.Options{}), Informers: []*informer.Informer{proxies}})
-	for kind, code := range map[string]int{"": 200, "nginx": 200, "proxy": 200, "Proxies": 200, "proxies.example.com": 200, "pod": 400} {
+	handler := Handler(&rest.Config{}, nil, controllers...)
+	for kind, want := range map[string]string{
+		"":                     `{"Kind":"proxies.example.com"`,
+		"proxy":                `{"Kind":"proxies.example.com"`,
+		"Proxies":              `{"Kind":"proxies.example.com"`,
+		"services.example.com": `{"Kind":"services.example.com"`,
+		"services":             `{"Kind":"services"`,
+		"queue-3":              `{"Kind":"podtemplates"`,
+		"pod":                  `{"Kind":"pods"`,
+		"node":                 `kind="node": want one of`,
+	} {
 		w := httptest.NewRecorder()
-		if page.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/debug/pipeline?kind="+kind, nil)); w.Code != code {
-			t.Errorf("%q: %d %s", kind, w.Code, w.Body)
+		handler.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/debug/pipeline?kind="+kind, nil))
+		if !strings.HasPrefix(w.Body.String(), want) {
+			t.Errorf("kind=%s: got %.60s, want %s", kind, w.Body, want)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func guard(next http.Handler) http.Handler {
 type views []*controllerView
 
 // find returns the controller of ?kind=, which is its name, its resource, or the singular or a prefix of that, and the
-// key of ?key=. If it returns nil, it has responded with an error.
+// key of ?key=. The default is the first controller. If it returns nil, it has responded with an error.
 func (all views) find(w http.ResponseWriter, r *http.Request) (*controllerView, cache.ObjectName) {
 	key, err := cache.ParseObjectName(r.FormValue("key"))
 	if err != nil || key.Name == "" && r.URL.Path != "/debug/pipeline" {
@@ -90,19 +90,20 @@ func (all views) find(w http.ResponseWriter, r *http.Request) (*controllerView, 
 	}
 	var best *controllerView
 	var names []string
-	prefix := strings.TrimSuffix(strings.ToLower(r.FormValue("kind")), "y") // proxy, proxies
+	kind := r.FormValue("kind")
+	prefix := strings.TrimSuffix(strings.ToLower(kind), "y") // proxy, proxies
 	for _, v := range all {
-		if prefix != "" && v.Queue.Name == r.FormValue("kind") {
+		if kind == "" || kind == v.Queue.Name || kind == v.name() {
 			return v, key
 		}
-		closer := best == nil || prefix != "" && len(v.Resource.Resource) < len(best.Resource.Resource) // pod, podtemplate
+		closer := best == nil || len(v.Resource.Resource) < len(best.Resource.Resource) // pod, podtemplate
 		if strings.HasPrefix(v.name(), prefix) && closer {
 			best = v
 		}
 		names = append(names, v.name())
 	}
 	if best == nil {
-		http.Error(w, fmt.Sprintf("kind=%q: want one of %v", r.FormValue("kind"), names), http.StatusBadRequest)
+		http.Error(w, fmt.Sprintf("kind=%q: want one of %v", kind, names), http.StatusBadRequest)
 	}
 	return best, key
 }
