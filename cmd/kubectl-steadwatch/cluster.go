@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -128,22 +129,27 @@ func (c *cluster) forward(ctx context.Context, candidates ...object) (address st
 	return address, nil
 }
 
-// print prints and returns the response of a leader's debug endpoint. The request carries no credentials.
-func (c *cluster) print(ctx context.Context, endpoint string, query url.Values, candidates ...object) ([]byte, error) {
+// controlCharacters matches all but newline. A manager escapes them, but a tenant's pod can pose as a leader.
+var controlCharacters = regexp.MustCompile(`[^\P{Cc}\n]`)
+
+// query returns the response of a leader's debug endpoint, safe for a terminal. The request carries no credentials.
+func (c *cluster) query(ctx context.Context, endpoint string, query url.Values, candidates ...object) (string, error) {
 	address, err := c.forward(ctx, candidates...)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	client := http.Client{Timeout: time.Minute}
 	response, err := client.Get("http://" + address + "/debug/" + endpoint + "?format=" + *format + "&" + query.Encode())
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the leader responded with status %d: %q", response.StatusCode, body)
+	body, err := io.ReadAll(http.MaxBytesReader(nil, response.Body, 16<<20))
+	if err != nil {
+		return "", err
 	}
-	fmt.Print(strings.ReplaceAll(string(body), "\x1b", "^[")) // as kubectl does, to protect the terminal
-	return body, err
+	if response.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("the leader responded with status %d: %q", response.StatusCode, body)
+	}
+	return controlCharacters.ReplaceAllString(string(body), "?"), nil
 }

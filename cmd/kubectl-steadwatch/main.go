@@ -30,9 +30,13 @@ var (
 	leaseFlag     = pflag.String("lease", os.Getenv("STEADWATCH_NAMESPACE"), "NAMESPACE[/NAME] of the leader's Lease")
 )
 
+// kubectlFlags are passed on to kubectl.
+var kubectlFlags = []string{"kubeconfig", "context", "cluster", "user", "as", "as-group", "as-uid", "request-timeout",
+	"server", "token", "certificate-authority", "client-certificate", "client-key", "tls-server-name"}
+
 func main() {
 	c := &cluster{forwarded: map[string]string{}, discovery: map[string][]byte{}}
-	for _, name := range strings.Fields("kubeconfig context cluster user server token as as-group request-timeout") {
+	for _, name := range kubectlFlags {
 		pflag.Func(name, "as for kubectl", func(value string) error {
 			c.flags = append(c.flags, "--"+name+"="+value)
 			return nil
@@ -108,10 +112,11 @@ func explainObject(ctx context.Context, c *cluster, leases []object, o object) (
 		return "", fmt.Errorf("no leader reconciles %s in this object's shard", resource)
 	}
 	query := url.Values{"kind": {strings.TrimSuffix(resource+"."+group, ".")}, "key": {o.String()}}
-	body, err := c.print(ctx, "explain", query, leases...)
+	body, err := c.query(ctx, "explain", query, leases...)
+	fmt.Print(body)
 	var diagnosis struct{ Verdict string }
-	if json.Unmarshal(body, &diagnosis) != nil {
-		diagnosis.Verdict, _, _ = strings.Cut(string(body), ":") // the text format starts with the verdict
+	if json.Unmarshal([]byte(body), &diagnosis) != nil {
+		diagnosis.Verdict, _, _ = strings.Cut(body, ":") // the text format starts with the verdict
 	}
 	return diagnosis.Verdict, err
 }
@@ -121,7 +126,8 @@ func queue(ctx context.Context, c *cluster) error {
 	leases, errs := c.leases(ctx, *leaseFlag)
 	for _, lease := range leases {
 		heading(lease, len(leases))
-		_, err := c.print(ctx, "queue", url.Values{"namespace": {*namespace}}, lease)
+		body, err := c.query(ctx, "queue", url.Values{"namespace": {*namespace}}, lease)
+		fmt.Print(body)
 		errs = errors.Join(errs, err)
 	}
 	return errs
