@@ -117,7 +117,7 @@ func (tc reconcileCase) run(t *testing.T) (_ []metav1.Condition, applied string)
 	}
 	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "shop"}}
 	service.Spec.Ports = []corev1.ServicePort{{Port: 443}, {Port: 8080}}
-	trimService(service)
+	ports, _ := toServicePorts(service)
 	gateway := &gatewayv1.Gateway{ObjectMeta: metav1.ObjectMeta{Namespace: "gateways", Name: "public"}}
 	gateway.Spec.GatewayClassName, gateway.Status.Conditions = "example", conditions(tc.gateway)
 	gateway.Status.Listeners = []gatewayv1.ListenerStatus{{Name: "https", Conditions: conditions(tc.listener)}}
@@ -151,8 +151,10 @@ func (tc reconcileCase) run(t *testing.T) (_ []metav1.Condition, applied string)
 	})
 	queue := controller.NewQueue("test", controller.Options{})
 	defer queue.ShutDown()
-	c := New(gatewayClient, client, informer.NewFactory(&rest.Config{}), queue, &record.FakeRecorder{}, Options{})
-	if err := cmp.Or(c.routes.GetIndexer().Add(route), c.services.GetIndexer().Add(service),
+	factory := informer.NewFactory(&rest.Config{})
+	c := New(gatewayClient, client, factory, queue, &record.FakeRecorder{}, Options{})
+	services := factory.InformersFor(corev1.SchemeGroupVersion.WithResource("services"))[0]
+	if err := cmp.Or(c.routes.GetIndexer().Add(route), services.GetIndexer().Add(ports),
 		c.gateways.GetIndexer().Add(gateway), c.classes.GetIndexer().Add(class)); err != nil {
 		t.Fatal(err)
 	}

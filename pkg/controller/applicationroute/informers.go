@@ -2,12 +2,13 @@ package applicationroute
 
 import (
 	"reflect"
-	"strconv"
-	"strings"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/listers"
 	"k8s.io/client-go/tools/cache"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -49,9 +50,13 @@ func (c *Controller) setUpInformers(f *informer.Factory, queue *controller.Queue
 		informer.Options{Optional: true, Transform: trimMetadata})
 	c.classes.AddEventHandler(queue.Enqueue(c.allRoutes))
 
-	c.services = informer.Namespaced[*corev1.Service](f, core.WithResource("services"),
-		informer.Options{Transform: trimService})
-	c.services.AddEventHandler(queue.EnqueueByIndex(routes, byService))
+	services := informer.Namespaced[*corev1.Service](f, core.WithResource("services"),
+		informer.Options{Transform: trimMetadata})
+	for _, i := range services.Informers() {
+		_ = i.SetTransform(toServicePorts) // fails only after the start
+	}
+	services.AddEventHandler(queue.EnqueueByIndex(routes, byService))
+	c.services = listers.New[*servicePorts](services.GetIndexer(), corev1.Resource("services"))
 
 	if c.options.TLSSecrets {
 		c.secrets = informer.Namespaced[*metav1.PartialObjectMetadata](f, core.WithResource("secrets"),
@@ -135,19 +140,22 @@ func clearTimes(conditions []metav1.Condition) []metav1.Condition {
 	return conditions
 }
 
-// trimService keeps only the port numbers of a Service, as a string such as "80 443" in the otherwise unused field
-// ExternalName. Every Service is cached, and one can have tens of thousands of ports: megabytes as ServicePorts.
-func trimService(o informer.Object) {
-	trimMetadata(o)
-	service := o.(*corev1.Service)
-	var ports []string
-	for _, p := range service.Spec.Ports {
-		ports = append(ports, strconv.Itoa(int(p.Port)))
-	}
-	service.Spec, service.Status = corev1.ServiceSpec{ExternalName: strings.Join(ports, " ")}, corev1.ServiceStatus{}
+// servicePorts is cached in place of a Service. Every Service is cached, and one can have tens of thousands of ports.
+// The informer still decodes a corev1.Service, because it would have to request any other type as JSON.
+type servicePorts struct {
+	metav1.PartialObjectMetadata
+	ports []int32
 }
 
-// hasPort reports whether a trimmed Service has a port.
-func hasPort(service *corev1.Service, port int32) bool {
-	return strings.Contains(" "+service.Spec.ExternalName+" ", " "+strconv.Itoa(int(port))+" ")
+func (s *servicePorts) DeepCopyObject() runtime.Object {
+	return &servicePorts{*s.PartialObjectMetadata.DeepCopy(), slices.Clone(s.ports)}
+}
+
+func toServicePorts(o any) (any, error) {
+	service := o.(*corev1.Service)
+	kept := &servicePorts{PartialObjectMetadata: metav1.PartialObjectMetadata{ObjectMeta: service.ObjectMeta}}
+	for _, p := range service.Spec.Ports {
+		kept.ports = append(kept.ports, p.Port)
+	}
+	return kept, nil
 }
