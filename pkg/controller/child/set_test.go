@@ -1,6 +1,7 @@
 package child_test
 
 import (
+	"context"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,5 +24,21 @@ func TestListReturnsOnlyTheOwnersChildren(t *testing.T) {
 		if got := children.List(owner); len(got) != 1 || got[0].Name != uid || got[0].Namespace != "prod" {
 			t.Errorf("children of %s: %v", uid, got)
 		}
+	}
+}
+
+// A reconcile that outlasts the informers must not conclude that its children are missing.
+func TestFirstListAfterTheInformerHasStopped(t *testing.T) {
+	cached := informer.Namespaced[*corev1.Secret](informer.NewFactory(&rest.Config{}), secrets, informer.Options{})
+	children := child.NewSet(ownerKind, cached, fake.NewClientset().CoreV1().Secrets, "test")
+	owner := &metav1.ObjectMeta{Namespace: "prod", Name: "a", UID: "a"}
+	check(cached.GetIndexer().Add(must(children.Apply(t.Context(), owner, corev1ac.Secret("a", "")))))
+	check(cached.GetIndexer().Add(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "foreign"}}))
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	cached.Informers()[0].RunWithContext(ctx)
+
+	if got := children.List(owner); len(got) != 1 || got[0].Name != "a" {
+		t.Errorf("children: %v", got)
 	}
 }
