@@ -1,6 +1,7 @@
 package child
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -36,10 +37,13 @@ func contentOf(o runtime.Object) map[string]any {
 	return content
 }
 
+// fieldsOf parses an entry. The result is shared and must not be modified.
 func fieldsOf(entry metav1.ManagedFieldsEntry) *fieldpath.Set {
-	fields := fieldpath.NewSet()
-	_ = fields.FromJSON(entry.FieldsV1.GetRawReader()) // fields that fail to parse count as not owned
-	return fields
+	return memoize(parsedFields, entry.FieldsV1.GetRawString(), func() *fieldpath.Set {
+		fields := fieldpath.NewSet()
+		_ = fields.FromJSON(entry.FieldsV1.GetRawReader()) // fields that fail to parse count as not owned
+		return fields
+	})
 }
 
 // managedFields returns the union of the selected managedFields entries.
@@ -133,34 +137,36 @@ func selects(element fieldpath.PathElement, item any) bool {
 
 // TrimMetadata drops the annotations and managedFields that Apply does not read. Call it from the Transform of a child
 // informer to save memory. For the core, apps and batch groups, the Transform may also drop everything outside of the
-// metadata that is not in Set.Retain. Never pass a trimmed object to a client's Update.
+// metadata that is not in Set.Retain. It must not modify the resulting managedFields, which objects share. Never pass a
+// trimmed object to a client's Update.
 func TrimMetadata(o informer.Object) {
 	var kept []metav1.ManagedFieldsEntry
+	var key strings.Builder
 	for _, entry := range o.GetManagedFields() {
 		if ref := metav1.GetControllerOfNoCopy(o); ref != nil && entry.Subresource != "status" {
-			// Most children have the same fields, except for the key of the owner reference, which Apply does not look up.
+			// Apply reads neither the time nor the key of the owner reference, in which all children differ.
 			const uidKey = `k:{\"uid\":\"`
-			entry.FieldsV1 = intern(strings.Replace(entry.FieldsV1.GetRawString(), uidKey+string(ref.UID), uidKey, 1))
+			fields := strings.Replace(entry.FieldsV1.GetRawString(), uidKey+string(ref.UID), uidKey, 1)
+			entry.Time, entry.FieldsV1 = nil, metav1.NewFieldsV1(fields)
 			kept = append(kept, entry)
+			fmt.Fprintf(&key, "%q %s %q %q %s\n", entry.Manager, entry.Operation, entry.Subresource, entry.APIVersion, fields)
 		}
 	}
-	o.SetManagedFields(kept)
+	o.SetManagedFields(memoize(trimmedEntries, key.String(), func() []metav1.ManagedFieldsEntry { return kept }))
 	o.SetAnnotations(map[string]string{hashAnnotation: o.GetAnnotations()[hashAnnotation]})
 }
 
-// interned holds recently seen field sets of up to maxInternedBytes.
-var interned = lru.New(128)
+// Most children of a kind have the same managedFields, so those are stored once and parsed once.
+var trimmedEntries, parsedFields = lru.New(128), lru.New(32)
 
-const maxInternedBytes = 8 << 10
-
-// intern returns a FieldsV1 that may be shared with other cached objects.
-func intern(raw string) *metav1.FieldsV1 {
-	if fields, found := interned.Get(raw); found {
-		return fields.(*metav1.FieldsV1)
+// memoize returns a recent result of compute for the same key. It does not retain large keys.
+func memoize[V any](recent *lru.Cache, key string, compute func() V) V {
+	if result, found := recent.Get(key); found {
+		return result.(V)
 	}
-	fields := metav1.NewFieldsV1(raw)
-	if len(raw) <= maxInternedBytes {
-		interned.Add(raw, fields)
+	result := compute()
+	if len(key) <= 8<<10 {
+		recent.Add(key, result)
 	}
-	return fields
+	return result
 }
