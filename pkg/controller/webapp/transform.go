@@ -23,16 +23,21 @@ func hashConfigMap(o informer.Object) {
 	m := o.(*corev1.ConfigMap)
 	content, _ := json.Marshal([]any{m.Data, m.BinaryData}) // sorts the keys
 	hash := sha256.Sum256(content)
-	*m = corev1.ConfigMap{ObjectMeta: identity(m), Data: map[string]string{contentHashKey: hex.EncodeToString(hash[:16])}}
+	*m = corev1.ConfigMap{ObjectMeta: informer.Identity(m)}
+	m.Data = map[string]string{contentHashKey: hex.EncodeToString(hash[:16])}
 }
 
 func trimDeployment(o informer.Object) {
 	d := o.(*appsv1.Deployment)
 	d.ObjectMeta = childMetadata(d)
 	d.Spec = appsv1.DeploymentSpec{Replicas: d.Spec.Replicas, Paused: d.Spec.Paused}
-	if len(d.OwnerReferences) == 0 {
-		d.Status.Conditions = nil
+	var conditions []appsv1.DeploymentCondition
+	for _, c := range d.Status.Conditions {
+		if len(d.OwnerReferences) > 0 && (c.Type == appsv1.DeploymentProgressing || c.Type == appsv1.DeploymentReplicaFailure) {
+			conditions = append(conditions, c)
+		}
 	}
+	d.Status.Conditions = conditions
 }
 
 func trimService(o informer.Object) {
@@ -41,7 +46,7 @@ func trimService(o informer.Object) {
 
 // childMetadata returns the metadata that child.Set reads, or only the identity if no WebApp controls o.
 func childMetadata(o informer.Object) metav1.ObjectMeta {
-	kept := identity(o)
+	kept := informer.Identity(o)
 	if ref := metav1.GetControllerOfNoCopy(o); ref != nil && ref.Kind == kind.Kind && ref.Name == o.GetName() {
 		child.TrimMetadata(o)
 		kept.Annotations, kept.ManagedFields = o.GetAnnotations(), o.GetManagedFields()
@@ -51,15 +56,4 @@ func childMetadata(o informer.Object) metav1.ObjectMeta {
 		kept.Labels = map[string]string{informer.ShardLabel: shard}
 	}
 	return kept
-}
-
-func identity(o metav1.Object) metav1.ObjectMeta {
-	return metav1.ObjectMeta{
-		Namespace:         o.GetNamespace(),
-		Name:              o.GetName(),
-		UID:               o.GetUID(),
-		ResourceVersion:   o.GetResourceVersion(),
-		Generation:        o.GetGeneration(),
-		DeletionTimestamp: o.GetDeletionTimestamp(),
-	}
 }
