@@ -18,18 +18,19 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// The indexes of ApplicationRoutes by what they refer to.
-const byService, bySecret, byGateway = "service", "secret", "gateway"
+// byDependency indexes ApplicationRoutes by the keys of their Gateway, Secret and Services. If objects of two kinds have
+// the same key, that only causes a needless reconcile.
+const byDependency = "dependency"
 
 func (c *Controller) setUpInformers(f *informer.Factory, queue *controller.Queue) {
 	core, gatewayAPI := corev1.SchemeGroupVersion, schema.GroupVersion(gatewayv1.GroupVersion)
 
 	c.routes = informer.Namespaced[*v1alpha1.ApplicationRoute](f, Resource,
 		informer.Options{Transform: informer.StripManagedFields})
-	c.routes.AddTypedIndexers(cache.TypedIndexers[*v1alpha1.ApplicationRoute]{
-		byService: serviceKeys, bySecret: secretKey, byGateway: c.gatewayKey})
+	c.routes.AddTypedIndexers(cache.TypedIndexers[*v1alpha1.ApplicationRoute]{byDependency: c.dependencyKeys})
 	c.routes.AddEventHandler(queue.EnqueueSelf())
 	routes := c.routes.GetIndexer()
+	enqueueDependents := queue.EnqueueByIndex(routes, byDependency)
 
 	c.httpRoutes = informer.Namespaced[*gatewayv1.HTTPRoute](f, gatewayAPI.WithResource("httproutes"),
 		informer.Options{Optional: true, Transform: trimChild, Sharded: true})
@@ -43,7 +44,7 @@ func (c *Controller) setUpInformers(f *informer.Factory, queue *controller.Queue
 	// Cluster-wide, because a shared Gateway is usually outside the namespaces of f.
 	c.gateways = informer.ClusterScoped[*gatewayv1.Gateway](f, gatewayAPI.WithResource("gateways"),
 		informer.Options{Optional: true, Transform: trimGateway})
-	c.gateways.AddEventHandler(gatewayHandler{queue.EnqueueByIndex(routes, byGateway)})
+	c.gateways.AddEventHandler(gatewayHandler{enqueueDependents})
 
 	// GatewayClasses are few and rarely change, so they need no index.
 	c.classes = informer.ClusterScoped[*gatewayv1.GatewayClass](f, gatewayAPI.WithResource("gatewayclasses"),
@@ -55,29 +56,22 @@ func (c *Controller) setUpInformers(f *informer.Factory, queue *controller.Queue
 	for _, i := range services.Informers() {
 		_ = i.SetTransform(toServicePorts) // fails only after the start
 	}
-	services.AddEventHandler(queue.EnqueueByIndex(routes, byService))
+	services.AddEventHandler(enqueueDependents)
 	c.services = listers.New[*servicePorts](services.GetIndexer(), corev1.Resource("services"))
 
 	if c.options.TLSSecrets {
 		c.secrets = informer.Namespaced[*metav1.PartialObjectMetadata](f, core.WithResource("secrets"),
 			informer.Options{Transform: trimMetadata})
-		c.secrets.AddEventHandler(queue.EnqueueByIndex(routes, bySecret))
+		c.secrets.AddEventHandler(enqueueDependents)
 	}
 }
 
-func serviceKeys(route *v1alpha1.ApplicationRoute) (keys []string, _ error) {
+func (c *Controller) dependencyKeys(route *v1alpha1.ApplicationRoute) ([]string, error) {
+	keys := []string{c.gatewayOf(route).String(), cache.NewObjectName(route.Namespace, route.Spec.TLSSecret).String()}
 	for _, b := range route.Spec.Backends {
 		keys = append(keys, cache.NewObjectName(route.Namespace, b.Service).String())
 	}
 	return keys, nil
-}
-
-func secretKey(route *v1alpha1.ApplicationRoute) ([]string, error) {
-	return []string{cache.NewObjectName(route.Namespace, route.Spec.TLSSecret).String()}, nil
-}
-
-func (c *Controller) gatewayKey(route *v1alpha1.ApplicationRoute) ([]string, error) {
-	return []string{c.gatewayOf(route).String()}, nil
 }
 
 func (c *Controller) allRoutes(metav1.Object) (keys []cache.ObjectName) {
@@ -102,7 +96,7 @@ func (h gatewayHandler) OnUpdate(oldObj, newObj any) {
 // kubectl apply copies the data of a Secret into an annotation.
 func trimMetadata(o informer.Object) {
 	m := o.(metav1.ObjectMetaAccessor).GetObjectMeta().(*metav1.ObjectMeta)
-	*m = metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name, UID: m.UID, ResourceVersion: m.ResourceVersion}
+	*m = informer.Identity(m)
 }
 
 // trimChild keeps only the identity of an HTTPRoute or ListenerSet that no ApplicationRoute controls.
@@ -111,12 +105,11 @@ func trimChild(o informer.Object) {
 		child.TrimMetadata(o)
 		return
 	}
-	trimMetadata(o)
 	switch o := o.(type) {
 	case *gatewayv1.HTTPRoute:
-		*o = gatewayv1.HTTPRoute{ObjectMeta: o.ObjectMeta}
+		*o = gatewayv1.HTTPRoute{ObjectMeta: informer.Identity(o)}
 	case *gatewayv1.ListenerSet:
-		*o = gatewayv1.ListenerSet{ObjectMeta: o.ObjectMeta}
+		*o = gatewayv1.ListenerSet{ObjectMeta: informer.Identity(o)}
 	}
 }
 
