@@ -15,10 +15,10 @@ import (
 
 var labels = map[string]string{"app.kubernetes.io/managed-by": "steadwatch"}
 
-// desiredHTTPRoute returns all fields of the HTTPRoute that the controller manages. parentRefs and rules also have
-// the fields with defaults, because the API server treats these lists as atomic.
+// desiredHTTPRoute returns all fields of the HTTPRoute that the controller manages. parentRefs and rules are atomic
+// lists, so a change to one of their defaulted fields is reverted too.
 func desiredHTTPRoute(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName) *gatewayv1ac.HTTPRouteApplyConfiguration {
-	parent := gatewayv1ac.ParentReference().WithGroup(gatewayv1.GroupName).WithKind("Gateway").
+	parent := gatewayv1ac.ParentReference().WithKind("Gateway").
 		WithNamespace(gatewayv1.Namespace(gateway.Namespace)).WithName(gatewayv1.ObjectName(gateway.Name))
 	if route.Spec.TLSSecret != "" { // only its own listeners, so that nothing is served without TLS
 		parent.WithKind("ListenerSet").WithNamespace(gatewayv1.Namespace(route.Namespace)).
@@ -26,11 +26,9 @@ func desiredHTTPRoute(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName
 	} else if listener := sectionName(route); listener != "" {
 		parent.WithSectionName(listener)
 	}
-	rule := gatewayv1ac.HTTPRouteRule().
-		WithMatches(gatewayv1ac.HTTPRouteMatch().WithPath(
-			gatewayv1ac.HTTPPathMatch().WithType(gatewayv1.PathMatchPathPrefix).WithValue("/")))
+	rule := gatewayv1ac.HTTPRouteRule() // matches every path by default
 	for _, b := range route.Spec.Backends {
-		rule.WithBackendRefs(gatewayv1ac.HTTPBackendRef().WithGroup("").WithKind("Service").
+		rule.WithBackendRefs(gatewayv1ac.HTTPBackendRef().
 			WithName(gatewayv1.ObjectName(b.Service)).WithPort(b.Port).WithWeight(ptr.Deref(b.Weight, 1)))
 	}
 	if t := route.Spec.Timeout; t != nil {
@@ -58,7 +56,7 @@ func stayOnGateway(desired *gatewayv1ac.HTTPRouteApplyConfiguration, current *ga
 		if len(served) > 0 && ptr.Deref(p.Kind, "") == "Gateway" { // no hostnames would mean all
 			desired.Spec.Hostnames = served
 			desired.Spec.ParentRefs[0] = gatewayv1ac.ParentReferenceApplyConfiguration{
-				Group: p.Group, Kind: p.Kind, Namespace: p.Namespace, Name: &p.Name, SectionName: p.SectionName}
+				Kind: p.Kind, Namespace: p.Namespace, Name: &p.Name, SectionName: p.SectionName}
 		}
 	}
 }
@@ -68,8 +66,7 @@ func stayOnGateway(desired *gatewayv1ac.HTTPRouteApplyConfiguration, current *ga
 func desiredListenerSet(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName) *gatewayv1ac.ListenerSetApplyConfiguration {
 	parent := gatewayv1ac.ParentGatewayReference().WithGroup(gatewayv1.GroupName).WithKind("Gateway").
 		WithNamespace(gatewayv1.Namespace(gateway.Namespace)).WithName(gatewayv1.ObjectName(gateway.Name))
-	certificate := gatewayv1ac.SecretObjectReference().WithGroup("").WithKind("Secret").
-		WithName(gatewayv1.ObjectName(route.Spec.TLSSecret))
+	certificate := gatewayv1ac.SecretObjectReference().WithName(gatewayv1.ObjectName(route.Spec.TLSSecret))
 	sameNamespace := gatewayv1ac.RouteNamespaces().WithFrom(gatewayv1.NamespacesFromSame)
 	spec := gatewayv1ac.ListenerSetSpec().WithParentRef(parent)
 	for _, h := range route.Spec.Hostnames {
