@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -28,7 +29,7 @@ type typedClient[T any] interface {
 // When the status or the reason of a Ready condition changes, Update records a Normal Event if the object is Ready,
 // none if it is Progressing, and otherwise a Warning.
 func Update[T informer.Type](ctx context.Context, client typedClient[T], events record.EventRecorder, o, changed T) error {
-	if equality.Semantic.DeepEqual(o, changed) {
+	if reflect.DeepEqual(o, changed) || equality.Semantic.DeepEqual(o, changed) { // the first is faster, but stricter
 		return nil
 	}
 	if _, err := client.UpdateStatus(ctx, changed, metav1.UpdateOptions{}); err != nil {
