@@ -122,10 +122,10 @@ func (q *priorityQueue) setDue(key cache.ObjectName, due time.Time) {
 }
 
 // record completes the outcome of a reconcile with the key's history, and keeps it.
-func (q *priorityQueue) record(o *Outcome, failed bool) {
+func (q *priorityQueue) record(o *Outcome) {
 	q.update(o.Key, func(e *Entry) {
 		o.Priority = e.Priority
-		if failed {
+		if o.failed() {
 			o.ConsecutiveFailures = e.Last.ConsecutiveFailures + 1
 			o.FailingSince = cmp.Or(e.Last.FailingSince, o.StartTime)
 		}

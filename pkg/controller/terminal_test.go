@@ -32,8 +32,21 @@ func TestJoinedErrors(t *testing.T) {
 	taken, transient := apierrors.NewAlreadyExists(schema.GroupResource{}, "x"), errors.New("transient")
 	for err, want := range map[error]ResultType{errors.Join(taken, nil): ResultBlocked, errors.Join(transient, taken): ResultError,
 		fmt.Errorf("x: %w", errors.Join(TerminalError(taken), transient)): ResultError, TerminalError(errors.Join(taken, transient)): ResultTerminal} {
-		if got := classify(Result{}, err); got != want {
+		if got := classify(err); got != want {
 			t.Errorf("%v: %s", err, got)
 		}
+	}
+}
+
+// A nil pointer is a non-nil error whose methods panic. Like any panic, it must cost only its key.
+func TestNilPointerError(t *testing.T) {
+	q := NewQueue("", Options{})
+	defer q.ShutDown()
+	q.Add(cache.ObjectName{Name: "x"})
+	q.ProcessNextItem(t.Context(), func(context.Context, cache.ObjectName) (Result, error) {
+		return Result{}, (*apierrors.StatusError)(nil)
+	})
+	if got := q.Recent()[0]; got.Result != ResultPanic || got.ConsecutiveFailures != 1 {
+		t.Errorf("%#v", got)
 	}
 }

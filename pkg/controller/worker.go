@@ -50,6 +50,8 @@ func (o Outcome) String() string {
 	return strings.Join(append([]string{text}, o.Writes...), ", ")
 }
 
+func (o Outcome) failed() bool { return o.Result != ResultSuccess && o.Result != ResultRequeueAfter }
+
 // ResultType classifies an Outcome. It is the label "result" in metrics.
 type ResultType string
 
@@ -98,11 +100,6 @@ func allJoined(err error, matches func(error) bool) bool {
 // gracePeriod is how long a worker waits for a reconcile that has passed its deadline.
 const gracePeriod = 30 * time.Second
 
-var (
-	errTimeout = errors.New("reconcile timed out")
-	errPanic   = errors.New("panic")
-)
-
 // Run runs Options.Workers workers until ctx is canceled. It then shuts the queue down and waits for the reconciles in
 // progress, whose contexts are not canceled. Wait for the caches to sync first. The only error is that of Validate.
 func (q *Queue) Run(ctx context.Context, reconcile ReconcileFunc) error {
@@ -142,7 +139,7 @@ func (q *Queue) ProcessNextItem(ctx context.Context, reconcile ReconcileFunc) bo
 	select {
 	case <-done:
 	case <-time.After(q.Options.ReconcileTimeout + gracePeriod):
-		logger.Error(errTimeout, "Reconcile ignores its deadline, continuing with other objects")
+		logger.Error(context.DeadlineExceeded, "Reconcile ignores its deadline, continuing with other objects")
 	}
 	return true
 }
@@ -155,19 +152,18 @@ var controlCharacters = regexp.MustCompile(`[^\P{C}\n\t]+`)
 
 // process reconciles a key. It is the only place that decides whether the key is requeued.
 func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) {
-	o := Outcome{Key: key, StartTime: time.Now()}
-	writes := &writeLog{namespace: key.Namespace}
-	result, err := q.call(context.WithValue(ctx, writeLogKey{}, writes), key, reconcile)
-	o.Duration, o.Writes = time.Since(o.StartTime), writes.list()
-	o.Result, o.Reason = classify(result, err), result.Reason
-	if err != nil {
-		o.Reason = fmt.Sprintf("%.*s", maxErrorLength, err.Error())
+	start, writes := time.Now(), &writeLog{namespace: key.Namespace}
+	resultType, result := q.call(context.WithValue(ctx, writeLogKey{}, writes), key, reconcile)
+	o := Outcome{Key: key, StartTime: start, Duration: time.Since(start), Writes: writes.list()}
+	o.Result, o.Reason = resultType, result.Reason
+	if o.failed() {
+		o.Reason = fmt.Sprintf("%.*s", maxErrorLength, o.Reason)
 		printable := errors.New(controlCharacters.ReplaceAllStringFunc(o.Reason, strconv.Quote))
 		klog.FromContext(ctx).Error(printable, "Reconcile failed", "result", o.Result, "duration", o.Duration)
 	} else {
 		klog.FromContext(ctx).V(4).Info("Reconciled", "result", o.Result, "duration", o.Duration, "reason", o.Reason)
 	}
-	q.priorities.record(&o, err != nil)
+	q.priorities.record(&o)
 	if q.Options.OnReconcile != nil {
 		q.Options.OnReconcile(o)
 	}
@@ -183,32 +179,30 @@ func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile Rec
 	}
 }
 
-// call calls reconcile with a deadline, and returns a panic as an error.
-func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) (_ Result, err error) {
+// call calls reconcile with a deadline. After a failure, the Reason is the error's text. The error itself does not
+// leave this function, because its methods can panic too, as those of a nil pointer do.
+func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) (t ResultType, result Result) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), q.Options.ReconcileTimeout)
 	defer cancel()
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: %v\n%s", errPanic, p, debug.Stack())
+			t, result.Reason = ResultPanic, fmt.Sprintf("panic: %v\n%s", p, debug.Stack())
 		}
 	}()
 	result, err := reconcile(ctx, key)
-	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("%w: %w", errTimeout, err)
+	switch {
+	case err == nil && result.RequeueAfter > 0:
+		return ResultRequeueAfter, result
+	case err == nil:
+		return ResultSuccess, result
+	case ctx.Err() != nil:
+		return ResultTimeout, Result{Reason: "reconcile timed out: " + err.Error()}
 	}
-	return result, err
+	return classify(err), Result{Reason: err.Error()}
 }
 
-func classify(r Result, err error) ResultType {
+func classify(err error) ResultType {
 	switch {
-	case err == nil && r.RequeueAfter > 0:
-		return ResultRequeueAfter
-	case err == nil:
-		return ResultSuccess
-	case errors.Is(err, errPanic):
-		return ResultPanic
-	case errors.Is(err, errTimeout):
-		return ResultTimeout
 	case IsTerminal(err):
 		return ResultTerminal
 	case apierrors.IsConflict(err):
