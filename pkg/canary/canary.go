@@ -43,10 +43,9 @@ type Canary struct {
 	// Other watches may be dead too.
 	OnMissed func()
 
-	mu           sync.Mutex
-	written      time.Time // renewTime of the latest successful write
-	observed     time.Time // renewTime of the latest write that the watch has delivered
-	missingSince time.Time // zero unless a write is unobserved
+	mu       sync.Mutex
+	observed time.Time // renewTime of the latest write that the watch has delivered
+	awaited  time.Time // renewTime of the write that the watch has to reach; it advances only once the watch has
 }
 
 // Run writes and watches the Lease until ctx is canceled. Only one process at a time, the leader, may run it.
@@ -120,9 +119,8 @@ func (c *Canary) write(ctx context.Context, timeout time.Duration) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.written = lease.Spec.RenewTime.Time
-	if c.missingSince.IsZero() && c.observed.Before(c.written) { // the watch may be faster than the response
-		c.missingSince = time.Now()
+	if !c.observed.Before(c.awaited) {
+		c.awaited = lease.Spec.RenewTime.Time
 	}
 	return nil
 }
@@ -133,9 +131,6 @@ func (c *Canary) observe(lease any) {
 	if renewTime := lease.(*coordinationv1.Lease).Spec.RenewTime; renewTime != nil {
 		c.observed = renewTime.Time
 	}
-	if !c.observed.Before(c.written) {
-		c.missingSince = time.Time{}
-	}
 }
 
 // LastObserved returns the time of the latest write that the watch has delivered, or the zero time.
@@ -145,13 +140,14 @@ func (c *Canary) LastObserved() time.Time {
 	return c.observed
 }
 
+// missingFor returns the age of the awaited write, or 0 if the watch has delivered it or a later one.
 func (c *Canary) missingFor() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.missingSince.IsZero() {
+	if !c.observed.Before(c.awaited) {
 		return 0
 	}
-	return time.Since(c.missingSince)
+	return time.Since(c.awaited)
 }
 
 // Check is for the liveness probe. It fails when writes have gone unobserved for UnhealthyAfter, but only if this

@@ -59,6 +59,24 @@ func TestCheck(t *testing.T) {
 	})
 }
 
+// A watch that is always one write behind still delivers every write well within UnhealthyAfter.
+func TestLaggingWatchIsHealthy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &Canary{Leases: fake.NewSimpleClientset().CoordinationV1().Leases("n"), Name: "canary"}
+		previous := &coordinationv1.Lease{}
+		for range 10 {
+			writeErr := c.write(t.Context(), time.Second)
+			c.observe(previous)
+			lease, err := c.Leases.Get(t.Context(), c.Name, metav1.GetOptions{})
+			if err := errors.Join(writeErr, err, c.Check()); err != nil {
+				t.Fatal(err)
+			}
+			previous = lease
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
 func ExampleHealthz() {
 	watches := &Canary{Leases: fake.NewClientset().CoordinationV1().Leases("default"), Name: "canary"}
 	ctx, cancel := context.WithCancel(context.Background())
