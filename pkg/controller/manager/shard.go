@@ -1,8 +1,6 @@
 package manager
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -47,7 +45,7 @@ func addRequirement(options *informer.Options, requirement string) {
 
 // watchOtherShards returns informers for the name and shard of each object that a primary informer would cache if it
 // had no shard label. They make an object visible whose shard is not running.
-func (m *Manager) watchOtherShards(c *managed, primary informer.Options) cache.Indexer {
+func (m *Manager) watchOtherShards(c *managed, primary informer.Options) []*informer.Informer {
 	o := informer.Options{
 		Namespace:     primary.Namespace,
 		LabelSelector: primary.LabelSelector,
@@ -57,42 +55,13 @@ func (m *Manager) watchOtherShards(c *managed, primary informer.Options) cache.I
 	}
 	addRequirement(&o, informer.ShardLabel)
 	if c.primary[0].Namespace() == metav1.NamespaceAll {
-		return informer.ClusterScoped[*metav1.PartialObjectMetadata](m.factory, c.resource, o).GetIndexer()
+		return informer.ClusterScoped[*metav1.PartialObjectMetadata](m.factory, c.resource, o).Informers()
 	}
-	return informer.Namespaced[*metav1.PartialObjectMetadata](m.factory, c.resource, o).GetIndexer()
+	return informer.Namespaced[*metav1.PartialObjectMetadata](m.factory, c.resource, o).Informers()
 }
 
 func keepShardLabel(o informer.Object) {
 	kept := informer.Identity(o)
 	kept.Labels = map[string]string{informer.ShardLabel: o.GetLabels()[informer.ShardLabel]}
 	o.(*metav1.PartialObjectMetadata).ObjectMeta = kept
-}
-
-// maxShardSeries bounds a metric whose label values come from tenants.
-const maxShardSeries = 100
-
-// countByShard counts objects by their shard label. Shards beyond the first maxShardSeries count as "_other", and an
-// empty label, which no shard selects, as "_empty". Neither is a valid label value.
-func countByShard(objects cache.Indexer) map[string]int {
-	var shards []string
-	for _, o := range objects.List() {
-		shards = append(shards, cmp.Or(o.(metav1.Object).GetLabels()[informer.ShardLabel], "_empty"))
-	}
-	return countValues(shards, maxShardSeries)
-}
-
-// otherValues is the label value that stands for all beyond a limit.
-const otherValues = "_other"
-
-// countValues counts each of the first limit distinct values in alphabetical order, and the rest as otherValues.
-func countValues(values []string, limit int) map[string]int {
-	slices.Sort(values)
-	counts := map[string]int{}
-	for _, value := range values {
-		if counts[value] == 0 && len(counts) >= limit {
-			value = otherValues
-		}
-		counts[value]++
-	}
-	return counts
 }

@@ -52,3 +52,30 @@ func TestNotReadyIsBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestShardObjects(t *testing.T) {
+	pods := informer.Namespaced[*metav1.PartialObjectMetadata](informer.NewFactory(&rest.Config{}),
+		corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{})
+	for name, shard := range map[string]string{"a": "blue", "b": "blue", "c": ""} {
+		meta := metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: map[string]string{informer.ShardLabel: shard}}
+		if err := pods.GetIndexer().Add(&metav1.PartialObjectMetadata{ObjectMeta: meta}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	c := &managed{otherShards: pods.Informers(), queue: controller.NewQueue("pod", controller.Options{})}
+	defer c.queue.ShutDown()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(prometheus.CollectorFunc(func(samples chan<- prometheus.Metric) { gauges(samples).sendShardObjects(c) }))
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := map[string]float64{}
+	for _, m := range families[0].Metric {
+		got[m.Label[1].GetValue()] = m.Gauge.GetValue()
+	}
+	if want := "map[_empty:1 blue:2]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
