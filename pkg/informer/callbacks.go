@@ -101,10 +101,6 @@ func (i *Informer) AddIndexers(indexers cache.Indexers) error {
 	return cmp.Or(i.sharedIndexInformer.AddIndexers(guarded), i.source.assumed.objects.AddIndexers(guarded))
 }
 
-func defaultIndexers() cache.Indexers {
-	return cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
-}
-
 type objectVersion struct {
 	key             cache.ObjectName
 	resourceVersion string

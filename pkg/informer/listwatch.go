@@ -60,7 +60,7 @@ type listWatch struct {
 func newListWatch(c client) *listWatch {
 	l := &listWatch{
 		client:        c,
-		assumed:       assumeCache{objects: cache.NewIndexer(cache.MetaNamespaceKeyFunc, defaultIndexers())},
+		assumed:       assumeCache{objects: newStore(), store: newStore()},
 		checkRequests: make(chan struct{}, 1),
 		delivered:     map[cache.ObjectName]Object{},
 		stopWatch:     func() {},
@@ -88,7 +88,7 @@ func (l *listWatch) relist(ctx context.Context, o metav1.ListOptions) (runtime.O
 	if isInitialList := o.ResourceVersion == "0"; !isInitialList {
 		l.throttle(ctx)
 	}
-	earlierWrites := l.assumed.objects.List()
+	earlierWrites := l.assumed.pending()
 	list, err := l.list(ctx, firstPageSize, l.transformOrReuse, func(err error) { l.recordRequest(ctx, err) })
 	if err != nil {
 		return nil, err

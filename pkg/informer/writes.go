@@ -67,8 +67,8 @@ type assumingTransport struct {
 }
 
 func (t assumingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	source, store := t.informer.source, t.informer.store
-	cached, isCached := source.assumed.get(store, t.key).(Object)
+	source := t.informer.source
+	cached, isCached := source.assumed.get(t.key).(Object)
 	response, err := t.next.RoundTrip(r)
 	if err != nil || response.StatusCode >= http.StatusMultipleChoices {
 		return response, err
@@ -77,7 +77,7 @@ func (t assumingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		if isCached && cached.GetDeletionTimestamp() == nil {
 			deleted := cached.DeepCopyObject().(Object)
 			deleted.SetDeletionTimestamp(new(metav1.Now()))
-			source.assumed.add(store, deleted)
+			source.assumed.add(deleted)
 		}
 		return response, nil
 	}
@@ -99,7 +99,7 @@ func (t assumingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if selected && (isCached || source.options.FieldSelector == "") { // only the server can evaluate a field selector
 		o := source.transform(written, encoding, raw)
 		inheritLastGood(o, cached)
-		source.assumed.add(store, o)
+		source.assumed.add(o)
 	}
 	if undecodable, ok := written.(*UndecodableError); ok {
 		// The client's own decoder would fail in a way that looks like a failed write, or hang.
