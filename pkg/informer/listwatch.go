@@ -48,8 +48,9 @@ type listWatch struct {
 	lastMiss          timestamp             // the latest call of markStale
 
 	// Only the Reflector uses these.
-	lastRelist time.Time        // when it began, or zero if the next one need not wait for pollInterval
-	deletions  chan watch.Event // from the latest list, for the next watch: see unseenDeletions
+	lastRelist  time.Time // when it began, or zero if the next one need not wait for pollInterval
+	lastListEnd time.Time
+	deletions   chan watch.Event // from the latest list, for the next watch: see unseenDeletions
 
 	mu sync.Mutex
 	// delivered has the latest item for each key. It is the source of last good versions, because the store lags behind.
@@ -75,11 +76,11 @@ func newListWatch(c client) *listWatch {
 // and wait forever if the bookmark at their end got lost (kubernetes/kubernetes#140890).
 func (l *listWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
-// throttle delays a relist for up to pollInterval if no watch has delivered anything since the previous one.
+// throttle delays a relist for up to pollInterval if the watch after the previous one soon failed, and delivered nothing.
 func (l *listWatch) throttle(ctx context.Context) {
-	if left := pollInterval - time.Since(l.lastRelist); left > 0 && l.lastRelist.After(l.lastWatchActivity.get()) {
+	if l.lastRelist.After(l.lastWatchActivity.get()) && time.Since(l.lastListEnd) < pollInterval {
 		l.markStale()
-		sleep(ctx, left)
+		sleep(ctx, pollInterval-time.Since(l.lastRelist))
 	}
 	l.lastRelist = time.Now()
 }
@@ -96,6 +97,7 @@ func (l *listWatch) relist(ctx context.Context, o metav1.ListOptions) (runtime.O
 	l.assumed.forgetLost(earlierWrites, list.ResourceVersion)
 	l.recordRequest(ctx, nil)
 	l.needsRelist.Store(false)
+	l.lastListEnd = time.Now()
 	l.lastConfirmed.touch()
 
 	l.mu.Lock()

@@ -313,3 +313,22 @@ func TestRelistsWhileWatchesFail(t *testing.T) {
 		})
 	}
 }
+
+// Watches that end at once are also reported if a list takes longer than pollInterval.
+func TestWatchesFailAfterSlowLists(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		respond := roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+			body := ""
+			if !r.URL.Query().Has("watch") {
+				sleep(r.Context(), pollInterval+time.Second)
+				body = widgetList(10)
+			}
+			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
+		})
+		i := start[*Widget](t, &rest.Config{Transport: respond}, widgets, Options{})
+		time.Sleep(3 * time.Minute)
+		if i.Status().Error == "" {
+			t.Error("the cache is not reported as stale")
+		}
+	})
+}
