@@ -33,13 +33,23 @@ func (f *Factory) ClientConfig() *rest.Config {
 			if r.Method == http.MethodGet || isDryRun(r) {
 				return next.RoundTrip(r)
 			}
-			transport := next
+			cached := map[*Informer]any{} // what each affected informer had before the write, or nil
 			for _, i := range f.root.Informers() {
 				if key, ok := i.objectAt(r.URL.Path); ok {
-					transport = assumingTransport{next: transport, informer: i, key: key.String()}
+					cached[i] = i.source.assumed.get(key.String())
 				}
 			}
-			return transport.RoundTrip(r)
+			response, err := next.RoundTrip(r)
+			if err != nil || response.StatusCode >= http.StatusMultipleChoices {
+				return response, err
+			}
+			for i, previous := range cached {
+				err = cmp.Or(err, i.source.assumeWrite(r, response, previous))
+			}
+			if err != nil {
+				return nil, err
+			}
+			return response, nil
 		})
 	})
 	return config
@@ -59,53 +69,42 @@ func (i *Informer) objectAt(urlPath string) (key cache.ObjectName, ok bool) {
 	return key, parts[0] == resource.Resource && (len(parts) <= 2 || parts[2] == "status") && i.watches(key.Namespace)
 }
 
-// assumingTransport passes the result of one write to one informer.
-type assumingTransport struct {
-	next     http.RoundTripper
-	informer *Informer
-	key      string
-}
-
-func (t assumingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	source := t.informer.source
-	cached, isCached := source.assumed.get(t.key).(Object)
-	response, err := t.next.RoundTrip(r)
-	if err != nil || response.StatusCode >= http.StatusMultipleChoices {
-		return response, err
-	}
+// assumeWrite records the result of a successful write, and leaves the response readable.
+func (l *listWatch) assumeWrite(r *http.Request, response *http.Response, previous any) error {
+	cached, isCached := previous.(Object)
 	if r.Method == http.MethodDelete {
 		if isCached && cached.GetDeletionTimestamp() == nil {
 			deleted := cached.DeepCopyObject().(Object)
 			deleted.SetDeletionTimestamp(new(metav1.Now()))
-			source.assumed.add(deleted)
+			l.assumed.add(deleted)
 		}
-		return response, nil
+		return nil
 	}
 
 	encoding := encodings[response.Header.Get("Content-Type")]
 	isPartial := strings.Contains(r.Header.Get("Accept"), "as=")
-	if encoding == nil || isPartial || encoding == (protobufEncoding{}) && !source.supportsProtobuf() {
-		return response, nil
+	if encoding == nil || isPartial || encoding == (protobufEncoding{}) && !l.supportsProtobuf() {
+		return nil
 	}
 	raw, err := io.ReadAll(response.Body)
 	response.Body.Close()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	response.Body = io.NopCloser(bytes.NewReader(raw))
 
-	written := source.decode(encoding, raw)
-	selected := source.selector.Matches(labels.Set(written.GetLabels())) && source.inShard(written)
-	if selected && (isCached || source.options.FieldSelector == "") { // only the server can evaluate a field selector
-		o := source.transform(written, encoding, raw)
+	written := l.decode(encoding, raw)
+	selected := l.selector.Matches(labels.Set(written.GetLabels())) && l.inShard(written)
+	if selected && (isCached || l.options.FieldSelector == "") { // only the server can evaluate a field selector
+		o := l.transform(written, encoding, raw)
 		inheritLastGood(o, cached)
-		source.assumed.add(o)
+		l.assumed.add(o)
 	}
 	if undecodable, ok := written.(*UndecodableError); ok {
 		// The client's own decoder would fail in a way that looks like a failed write, or hang.
-		return nil, fmt.Errorf("the write succeeded, but %w", undecodable)
+		return fmt.Errorf("the write succeeded, but %w", undecodable)
 	}
-	return response, nil
+	return nil
 }
 
 // encodings are indexed by Content-Type.
