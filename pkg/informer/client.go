@@ -92,7 +92,9 @@ func newClient(config *rest.Config, resource schema.GroupVersionResource, exampl
 		config.Proxy = http.ProxyFromEnvironment
 	}
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return idleTimeoutTransport{next: next, timeout: o.IdleTimeout, closeConnection: true}
+		return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+			return roundTripUntilIdle(next, r, o.IdleTimeout)
+		})
 	})
 
 	var configErr, selectorErr error

@@ -24,7 +24,7 @@ func WatchIdleTimeout(next http.RoundTripper) http.RoundTripper {
 		}
 		r = r.Clone(r.Context())
 		r.Close = true // keeps later requests off a connection that may go silent, without failing those in flight
-		return idleTimeoutTransport{next: next, timeout: defaultIdleTimeout}.RoundTrip(r)
+		return roundTripUntilIdle(next, r, defaultIdleTimeout)
 	})
 }
 
@@ -32,36 +32,31 @@ type roundTripperFunc func(*http.Request) (*http.Response, error)
 
 func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// idleTimeoutTransport ends a request that delivers nothing for the timeout.
-type idleTimeoutTransport struct {
-	next    http.RoundTripper
-	timeout time.Duration
-	// closeConnection also closes the request's connection. A proxy may answer HTTP/2 pings on a connection whose
-	// backend is gone, and Go would reuse that connection forever.
-	closeConnection bool
-}
-
-func (t idleTimeoutTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+// roundTripUntilIdle sends a request, and ends it once it delivers nothing for the timeout.
+//
+// It then closes the connection too, unless r.Close already keeps later requests off it. A proxy may respond to HTTP/2
+// pings on a connection whose backend is gone, and Go would reuse that connection forever.
+func roundTripUntilIdle(next http.RoundTripper, r *http.Request, timeout time.Duration) (*http.Response, error) {
 	var connection atomic.Pointer[net.Conn]
 	ctx, cancel := context.WithCancel(r.Context())
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(info httptrace.GotConnInfo) { connection.Store(&info.Conn) },
 	})
-	timer := time.AfterFunc(t.timeout, func() {
-		if c := connection.Load(); c != nil && t.closeConnection {
+	timer := time.AfterFunc(timeout, func() {
+		if c := connection.Load(); c != nil && !r.Close {
 			(*c).Close()
 		}
 		cancel()
 	})
-	response, err := t.next.RoundTrip(r.WithContext(ctx))
+	response, err := next.RoundTrip(r.WithContext(ctx))
 	if !timer.Stop() {
-		err = fmt.Errorf("no response within %v", t.timeout)
+		err = fmt.Errorf("no response within %v", timeout)
 	}
 	if err != nil {
 		cancel()
 		return nil, err
 	}
-	response.Body = &idleTimeoutBody{response.Body, r.URL.Query().Has("watch"), t.timeout, timer, cancel}
+	response.Body = &idleTimeoutBody{response.Body, r.URL.Query().Has("watch"), timeout, timer, cancel}
 	return response, nil
 }
 
