@@ -48,9 +48,8 @@ type listWatch struct {
 	lastMiss          timestamp             // the latest call of markStale
 
 	// Only the Reflector uses these.
-	lastRelist  time.Time // when it began, or zero if the next one need not wait for pollInterval
-	lastListEnd time.Time
-	deletions   chan watch.Event // from the latest list, for the next watch: see unseenDeletions
+	lastRelist time.Time        // when it ended, or zero if the next one need not wait for pollInterval
+	deletions  chan watch.Event // from the latest list, for the next watch: see unseenDeletions
 
 	mu sync.Mutex
 	// delivered has the latest item for each key. It is the source of last good versions, because the store lags behind.
@@ -76,18 +75,18 @@ func newListWatch(c client) *listWatch {
 // and wait forever if the bookmark at their end got lost (kubernetes/kubernetes#140890).
 func (l *listWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
-// throttle delays a relist for up to pollInterval if the watch after the previous one soon failed, and delivered nothing.
+// throttle keeps two relists pollInterval apart if no watch has delivered anything in between.
 func (l *listWatch) throttle(ctx context.Context) {
-	if l.lastRelist.After(l.lastWatchActivity.get()) && time.Since(l.lastListEnd) < pollInterval {
+	if left := pollInterval - time.Since(l.lastRelist); left > 0 && l.lastRelist.After(l.lastWatchActivity.get()) {
 		l.markStale()
-		sleep(ctx, pollInterval-time.Since(l.lastRelist))
+		sleep(ctx, left)
 	}
-	l.lastRelist = time.Now()
 }
 
 func (l *listWatch) relist(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 	if isInitialList := o.ResourceVersion == "0"; !isInitialList {
 		l.throttle(ctx)
+		defer func() { l.lastRelist = time.Now() }()
 	}
 	earlierWrites := l.assumed.pending()
 	list, err := l.list(ctx, firstPageSize, l.transformOrReuse, func(err error) { l.recordRequest(ctx, err) })
@@ -97,7 +96,6 @@ func (l *listWatch) relist(ctx context.Context, o metav1.ListOptions) (runtime.O
 	l.assumed.forgetLost(earlierWrites, list.ResourceVersion)
 	l.recordRequest(ctx, nil)
 	l.needsRelist.Store(false)
-	l.lastListEnd = time.Now()
 	l.lastConfirmed.touch()
 
 	l.mu.Lock()
@@ -207,7 +205,7 @@ func (l *listWatch) watch(ctx context.Context, o metav1.ListOptions) (watch.Inte
 			return nil, err
 		}
 	}
-	l.lastRelist = time.Time{}
+	l.lastRelist = time.Time{} // this relist is intended, so it is not throttled
 	return nil, apierrors.NewResourceExpired("the cache needs a relist")
 }
 
