@@ -53,11 +53,11 @@ metadata: {name: platform, namespace: platform}
 rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
-  verbs: [create] # cannot be restricted by name
+  verbs: [create, get] # create cannot be restricted by name, and explain reads the Leases of other shards
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [platform, platform-canary]
-  verbs: [get, update]
+  verbs: [update]
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [platform-canary]
