@@ -29,5 +29,7 @@
 //     omits the object if this process never decoded it. Confirm with Get before you treat an object as deleted.
 //   - A panic in a transform, an index function or an event handler is contained. A call that never returns is not.
 //   - Failed lists are retried and reported by [Informer.Status]. They do not reach a WatchErrorHandler.
+//   - If this process creates an object during a relist, and another deletes it before the list is served, event
+//     handlers never receive it, although listers have returned it.
 //   - Each resource has its own connection, which its informers in all namespaces of a Factory share.
 package informer
