@@ -234,5 +234,6 @@ func plotGrowth(bySize map[int]results, phase, column string) *plot.Plot {
 	check(plotutil.AddLinePoints(p, lines...))
 	p.Title.Text, p.X.Label.Text = phase+": "+column, "WebApps"
 	p.X.Min, p.X.Max, p.Y.Min, p.Y.Max = 0, 1.1*p.X.Max, 0, 1.1*p.Y.Max
+	p.Legend.Left = true // on the right, a viewer's wider font would run into the samples
 	return p
 }
