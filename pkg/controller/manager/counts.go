@@ -28,10 +28,10 @@ func (g gauges) sendNotReady(c *managed) {
 	for _, i := range c.primary {
 		for _, o := range i.Items() {
 			ready := meta.FindStatusCondition(status.Conditions(o), "Ready")
-			if _, ok := o.(*informer.UndecodableError); ok {
-				ready = &metav1.Condition{Status: metav1.ConditionFalse, Reason: "Undecodable"}
-			}
-			if ready != nil && ready.Status != metav1.ConditionTrue {
+			if undecodable, ok := o.(*informer.UndecodableError); ok {
+				kind = cmp.Or(kind, undecodable.Kind) // which is empty in protobuf
+				reasons[o.GetNamespace()] = append(reasons[o.GetNamespace()], "Undecodable")
+			} else if ready != nil && ready.Status != metav1.ConditionTrue {
 				kind = cmp.Or(o.GetObjectKind().GroupVersionKind().Kind, reflect.TypeOf(o).Elem().Name())
 				reasons[o.GetNamespace()] = append(reasons[o.GetNamespace()], status.Sanitize(ready.Reason))
 			}

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -30,18 +31,9 @@ func TestNotReadyIsBounded(t *testing.T) {
 	add("shop", "Crashing", corev1.ConditionFalse)
 	add("shop", "Running", corev1.ConditionTrue)
 
-	c := &managed{primary: pods.Informers(), queue: controller.NewQueue("pod", controller.Options{})}
-	defer c.queue.ShutDown()
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(prometheus.CollectorFunc(func(samples chan<- prometheus.Metric) { gauges(samples).sendNotReady(c) }))
-	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
-	series, total := map[string]float64{}, 0.0
-	for _, m := range families[0].Metric {
-		series[m.Label[1].GetValue()+" "+m.Label[2].GetValue()+" "+m.Label[3].GetValue()] = m.Gauge.GetValue()
-		total += m.Gauge.GetValue()
+	series, total := scrape(t, gauges.sendNotReady, &managed{primary: pods.Informers()}), 0.0
+	for _, count := range series {
+		total += count
 	}
 	if len(series) != maxNamespaces+1+maxReasons || total != 2001 {
 		t.Errorf("%d series count %v objects", len(series), total)
@@ -63,19 +55,45 @@ func TestShardObjects(t *testing.T) {
 		}
 	}
 
-	c := &managed{otherShards: pods.Informers(), queue: controller.NewQueue("pod", controller.Options{})}
+	got := scrape(t, gauges.sendShardObjects, &managed{otherShards: pods.Informers()})
+	if want := "map[_empty:1 blue:2]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+// In protobuf an object has no kind, and the Go type of an undecodable one must not pass for it.
+func TestKindOfUndecodableBuiltIn(t *testing.T) {
+	pods := informer.Namespaced[*corev1.Pod](informer.NewFactory(&rest.Config{}, "a", "b"),
+		corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{})
+	pod, undecodable := &corev1.Pod{}, &informer.UndecodableError{}
+	pod.Namespace, undecodable.Namespace = "a", "b"
+	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Reason: "Pending"}}
+	if err := pods.GetIndexer().Replace([]any{pod, undecodable}, "1"); err != nil {
+		t.Fatal(err)
+	}
+	got := scrape(t, gauges.sendNotReady, &managed{primary: pods.Informers()})
+	if want := "map[Pod a Pending:1 Pod b Undecodable:1]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+// scrape returns the samples of one metric, by the values of its labels other than the controller.
+func scrape(t *testing.T, send func(gauges, *managed), c *managed) map[string]float64 {
+	c.queue = controller.NewQueue("pod", controller.Options{})
 	defer c.queue.ShutDown()
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(prometheus.CollectorFunc(func(samples chan<- prometheus.Metric) { gauges(samples).sendShardObjects(c) }))
+	registry.MustRegister(prometheus.CollectorFunc(func(samples chan<- prometheus.Metric) { send(samples, c) }))
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := map[string]float64{}
+	series := map[string]float64{}
 	for _, m := range families[0].Metric {
-		got[m.Label[1].GetValue()] = m.Gauge.GetValue()
+		var values []string
+		for _, label := range m.Label[1:] {
+			values = append(values, label.GetValue())
+		}
+		series[strings.Join(values, " ")] = m.Gauge.GetValue()
 	}
-	if want := "map[_empty:1 blue:2]"; fmt.Sprint(got) != want {
-		t.Errorf("got %v, want %s", got, want)
-	}
+	return series
 }
