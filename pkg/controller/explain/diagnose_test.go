@@ -115,19 +115,19 @@ func TestKind(t *testing.T) {
 	}
 	handler := Handler(&rest.Config{}, nil, controllers...)
 	for kind, want := range map[string]string{
-		"":                     `{"Kind":"proxies.example.com"`,
-		"proxy":                `{"Kind":"proxies.example.com"`,
-		"Proxies":              `{"Kind":"proxies.example.com"`,
-		"services.example.com": `{"Kind":"services.example.com"`,
-		"services":             `{"Kind":"services"`,
-		"queue-3":              `{"Kind":"podtemplates"`,
-		"pod":                  `{"Kind":"pods"`,
-		"node":                 `kind="node": want one of`,
+		"":                     `200 {"Kind":"proxies.example.com"`,
+		"proxy":                `200 {"Kind":"proxies.example.com"`,
+		"Proxies":              `200 {"Kind":"proxies.example.com"`,
+		"services.example.com": `200 {"Kind":"services.example.com"`,
+		"services":             `200 {"Kind":"services"`,
+		"queue-3":              `200 {"Kind":"podtemplates"`,
+		"pod":                  `200 {"Kind":"pods"`,
+		"node":                 `400 kind="node": want one of`,
 	} {
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/debug/pipeline?kind="+kind, nil))
-		if !strings.HasPrefix(w.Body.String(), want) {
-			t.Errorf("kind=%s: got %.60s, want %s", kind, w.Body, want)
+		if got := fmt.Sprint(w.Code, " ", w.Body); !strings.HasPrefix(got, want) {
+			t.Errorf("kind=%s: got %.60s, want %s", kind, got, want)
 		}
 	}
 }
