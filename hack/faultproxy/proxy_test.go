@@ -117,7 +117,7 @@ func TestFreezeConnection(t *testing.T) {
 	w.create("a")
 }
 
-func TestAnswer(t *testing.T) {
+func TestStatus(t *testing.T) {
 	w := newWorld(t)
 	open := w.open()
 	w.Add(faultproxy.Rule{URL: "timeoutSeconds=5", Status: 200})

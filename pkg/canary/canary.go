@@ -45,7 +45,7 @@ type Canary struct {
 
 	mu       sync.Mutex
 	observed time.Time // renewTime of the latest write that the watch has delivered
-	awaited  time.Time // renewTime of the write that the watch has to reach; it advances only once the watch has
+	awaited  time.Time // renewTime of the write that is being timed; replaced only after it is observed
 }
 
 // Run writes and watches the Lease until ctx is canceled. Only one process at a time, the leader, may run it.
