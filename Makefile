@@ -41,7 +41,7 @@ fuzz: ## fuzz the informer's list and watch decoders, each for FUZZTIME (7m)
 	done
 
 .PHONY: verify
-verify: ## format, vet, staticcheck, imports, generated files, manifests; prints the size
+verify: ## format, vet, staticcheck, imports, generated files, manifests
 	hack/verify.sh
 
 .PHONY: generate
