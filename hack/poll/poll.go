@@ -1,0 +1,44 @@
+// Package poll lets a test wait for a condition on the real clock. A test that needs no process and no socket uses
+// testing/synctest instead.
+package poll
+
+import (
+	"testing"
+	"time"
+)
+
+const (
+	interval = 20 * time.Millisecond
+	// timeout only bounds a test that fails. It is far longer than a busy machine needs, so it asserts no speed.
+	timeout = 2 * time.Minute
+)
+
+// Eventually calls check on the test's goroutine until it returns nil. After two minutes it ends the test with what
+// was awaited and the last error, which should say what check got and what it wants:
+//
+//	poll.Eventually(t, "the rollout", func() error {
+//		if got := readyReplicas(); got != 3 {
+//			return fmt.Errorf("got %d ready replicas, want 3", got)
+//		}
+//		return nil
+//	})
+func Eventually(t testing.TB, what string, check func() error) {
+	t.Helper()
+	EventuallyWithin(t, timeout, what, check)
+}
+
+// EventuallyWithin is [Eventually] for a condition that may need more than two minutes.
+func EventuallyWithin(t testing.TB, timeout time.Duration, what string, check func() error) {
+	t.Helper()
+	deadline := time.Now().Add(timeout)
+	for {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("waited %s for %s: %v", timeout, what, err)
+		}
+		time.Sleep(interval)
+	}
+}
