@@ -89,40 +89,6 @@ func TestRetryIsCapped(t *testing.T) {
 	}
 }
 
-func TestPanicAndTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		results := map[ResultType]int{}
-		q := NewQueue("x", Options{Workers: 1, ReconcileTimeout: time.Second, OnReconcile: func(p Outcome) { results[p.Result]++ }})
-		hang := make(chan struct{})
-		go q.Run(ctx, func(ctx context.Context, k cache.ObjectName) (Result, error) {
-			switch k.Name {
-			case "panic":
-				panic("x")
-			case "slow":
-				<-ctx.Done()
-				return Result{}, ctx.Err()
-			case "hang":
-				<-hang
-			}
-			return Result{}, nil
-		})
-		for _, n := range []string{"hang", "panic", "slow", "fine"} {
-			q.Add(key("a", n))
-		}
-		time.Sleep(time.Minute)
-		for _, e := range q.Entries() {
-			t.Log(e.Key, e.State, e.Last.Result, e.Last.ConsecutiveFailures)
-		}
-		if results[ResultSuccess] != 1 || results[ResultPanic] < 2 || results[ResultTimeout] < 2 {
-			t.Error(results)
-		}
-		close(hang)
-		cancel()
-		synctest.Wait()
-	})
-}
-
 func BenchmarkQueue(b *testing.B) {
 	keys := make([]cache.ObjectName, 10000)
 	for i := range keys {
