@@ -1,36 +1,72 @@
 package child_test
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	admissionv1 "k8s.io/api/admission/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 const (
-	configMap  = `{apiVersion: v1, kind: ConfigMap, data: {a: one, b: ""}}`
-	secret     = `{apiVersion: v1, kind: Secret, stringData: {a: one, b: two}}`
-	service    = `{apiVersion: v1, kind: Service, spec: {selector: {a: b}, ports: [{name: http, port: 80}]}}`
-	deployment = `{apiVersion: apps/v1, kind: Deployment, spec: {replicas: 3, paused: true, selector: {matchLabels: {a: b}},
-  template: {metadata: {labels: {a: b}}, spec: {volumes: [{name: v, emptyDir: {}}], containers: [{name: app, image: one,
-    ports: [{name: http, containerPort: 80}], resources: {limits: {cpu: 0.5}}, readinessProbe: {httpGet: {port: 80}},
-    env: [{name: A, value: a}, {name: B, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]}]}}}}`
-	widget = `{apiVersion: test.example.com/v1, kind: Widget,
-  spec: {rules: [{path: /}], ref: {path: /}, tags: [a, b], values: {image: {tag: one}}}}`
-	widgetCRD = `
+	configMap = `{apiVersion: v1, kind: ConfigMap, data: {a: one, b: ""}}`
+	secret    = `{apiVersion: v1, kind: Secret, stringData: {a: one, b: two}}`
+	service   = `{apiVersion: v1, kind: Service, spec: {selector: {a: b}, ports: [{name: http, port: 80}]}}`
+)
+
+const deployment = `
+apiVersion: apps/v1
+kind: Deployment
+spec:
+  replicas: 3
+  paused: true
+  selector: {matchLabels: {a: b}}
+  template:
+    metadata: {labels: {a: b}}
+    spec:
+      volumes: [{name: v, emptyDir: {}}]
+      containers:
+      - name: app
+        image: one
+        ports: [{name: http, containerPort: 80}]
+        resources: {limits: {cpu: 0.5}}
+        readinessProbe: {httpGet: {port: 80}}
+        env:
+        - {name: A, value: a}
+        - {name: B, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+`
+
+// JSON pointers into deployment.
+const (
+	podSpec   = "/spec/template/spec"
+	container = podSpec + "/containers/0"
+)
+
+const widget = `
+apiVersion: test.example.com/v1
+kind: Widget
+spec:
+  rules: [{path: /}]
+  ref: {path: /}
+  tags: [a, b]
+  values: {image: {tag: one}}
+`
+
+const widgetCRD = `
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: widgets.test.example.com}
@@ -57,55 +93,64 @@ spec:
               tags: {type: array, x-kubernetes-list-type: set, items: {type: string}}
               values: {type: object, x-kubernetes-preserve-unknown-fields: true}
 `
-	container = "/spec/template/spec/containers/0"
-)
 
-func set(path, value string) string {
-	return fmt.Sprintf("{op: add, path: %s, value: %s}", path, value)
+// content returns an object without its metadata and its status.
+func content(o object) map[string]any {
+	return map[string]any{"spec": o.Object["spec"], "data": o.Object["data"]}
 }
-func remove(path string) string { return fmt.Sprintf("{op: remove, path: %s}", path) }
-func content(o object) string   { return fmt.Sprint(o.Object["spec"], o.Object["data"]) }
 
 func TestApplyRevertsDriftAndIsOtherwiseSilent(t *testing.T) {
-	check(plane.ForTest(t).Apply(t.Context(), []byte(widgetCRD)))
+	if err := plane.ForTest(t).Apply(t.Context(), []byte(widgetCRD)); err != nil {
+		t.Fatal(err)
+	}
 	for name, test := range map[string]struct {
-		resource      schema.GroupVersionResource
-		config, drift string
+		resource        schema.GroupVersionResource
+		manifest, drift string
 	}{
-		"changed value":          {configMaps, configMap, set("/data/b", "other")},
-		"removed map":            {configMaps, configMap, remove("/data")},
-		"removed hash":           {configMaps, configMap, remove("/metadata/annotations")},
-		"stringData":             {secrets, secret, set("/data/a", "eA==")},
-		"atomic map":             {services, service, set("/spec/selector/c", "d")},
-		"Service port":           {services, service, set("/spec/ports/0/port", "9090")},
-		"container port":         {deployments, deployment, set(container+"/ports/0/containerPort", "9090")},
-		"normalized quantity":    {deployments, deployment, set(container+"/resources/limits/cpu", "2")},
-		"removed list item":      {deployments, deployment, remove(container + "/env/1")},
-		"other kind of probe":    {deployments, deployment, set(container+"/readinessProbe", "{tcpSocket: {port: 1}}")},
-		"other kind of volume":   {deployments, deployment, set("/spec/template/spec/volumes", "[{name: v, hostPath: {path: /}}]")},
-		"defaulted atomic list":  {widgets, widget, set("/spec/rules/0/weight", "2")},
-		"defaulted atomic map":   {widgets, widget, set("/spec/ref/weight", "2")},
-		"set":                    {widgets, widget, remove("/spec/tags/1")},
-		"changed free-form leaf": {widgets, widget, set("/spec/values/image/tag", "other")},
-		"removed free-form leaf": {widgets, widget, remove("/spec/values/image/tag")},
+		"changed value":          {configMaps, configMap, setField("/data/b", "other")},
+		"removed map":            {configMaps, configMap, removeField("/data")},
+		"removed hash":           {configMaps, configMap, removeField("/metadata/annotations")},
+		"stringData":             {secrets, secret, setField("/data/a", "eA==")},
+		"atomic map":             {services, service, setField("/spec/selector/c", "d")},
+		"Service port":           {services, service, setField("/spec/ports/0/port", "9090")},
+		"container port":         {deployments, deployment, setField(container+"/ports/0/containerPort", "9090")},
+		"normalized quantity":    {deployments, deployment, setField(container+"/resources/limits/cpu", "2")},
+		"removed list item":      {deployments, deployment, removeField(container + "/env/1")},
+		"other kind of probe":    {deployments, deployment, setField(container+"/readinessProbe", "{tcpSocket: {port: 1}}")},
+		"other kind of volume":   {deployments, deployment, setField(podSpec+"/volumes", "[{name: v, hostPath: {path: /}}]")},
+		"defaulted atomic list":  {widgets, widget, setField("/spec/rules/0/weight", "2")},
+		"defaulted atomic map":   {widgets, widget, setField("/spec/ref/weight", "2")},
+		"set":                    {widgets, widget, removeField("/spec/tags/1")},
+		"changed free-form leaf": {widgets, widget, setField("/spec/values/image/tag", "other")},
+		"removed free-form leaf": {widgets, widget, removeField("/spec/values/image/tag")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, test.resource)
-			want := content(f.mustApply(test.config))
+			created := f.mustApply(test.manifest)
 			f.expectRequests("PATCH 201")
-			f.edit(set("/metadata/labels", "{team: shop}"))
-			f.sync()
-			f.mustApply(test.config)
-			f.expectRequests("")
+
+			// Neither the API server's defaults nor another writer's label are drift.
+			f.edit(setField("/metadata/labels", "{team: shop}"))
+			f.syncCache()
+			f.mustApply(test.manifest)
+			f.expectRequests()
 
 			f.edit(test.drift)
-			f.sync()
-			if got := f.mustApply(test.config); content(got) != want || got.GetLabels()["team"] != "shop" {
-				t.Errorf("got %s with labels %v, want %s", content(got), got.GetLabels(), want)
+			f.syncCache()
+			reverted := f.mustApply(test.manifest)
+			if diff := cmp.Diff(content(created), content(reverted)); diff != "" {
+				t.Errorf("content after the revert (-want +got):\n%s", diff)
 			}
-			f.sync()
-			f.mustApply(test.config)
-			f.expectRequests("")
+			if got, want := reverted.GetAnnotations()[hashAnnotation], created.GetAnnotations()[hashAnnotation]; got != want {
+				t.Errorf("got hash %q after the revert, want %q", got, want)
+			}
+			if got := reverted.GetLabels()["team"]; got != "shop" {
+				t.Errorf("got the label team=%q after the revert, want the other writer's %q", got, "shop")
+			}
+
+			f.syncCache()
+			f.mustApply(test.manifest)
+			f.expectRequests()
 		})
 	}
 }
@@ -113,40 +158,88 @@ func TestApplyRevertsDriftAndIsOtherwiseSilent(t *testing.T) {
 func TestOnlyReplacementsAreEvicted(t *testing.T) {
 	f := newFixture(t, deployments)
 	f.mustApply(deployment)
-	before := f.edit(set(container+"/workingDir", "/theirs") + "," + set(container+"/ports/0/containerPort", "9090"))
+	edited := f.edit(
+		setField(container+"/workingDir", "/theirs"),
+		setField(container+"/ports/0/containerPort", "9090"))
 
-	_, err := f.apply(strings.Replace(deployment, "image: one", "image: two, imagePullPolicy: Sometimes", 1))
-	if !apierrors.IsInvalid(err) || content(f.live()) != content(before) {
-		t.Fatalf("an invalid configuration gave %v and %s", err, content(f.live()))
+	invalid := strings.Replace(deployment, "image: one", "image: two\n        imagePullPolicy: Sometimes", 1)
+	if _, err := f.apply(invalid); !apierrors.IsInvalid(err) {
+		t.Fatalf("got error %v for an invalid configuration, want Invalid", err)
 	}
-	got := content(f.mustApply(strings.Replace(deployment, "image: one", "image: two", 1)))
-	if strings.Contains(got, "9090") || !strings.Contains(got, "image:two") || !strings.Contains(got, "/theirs") {
-		t.Errorf("want the new image, the configured port and their workingDir: %s", got)
+	if diff := cmp.Diff(content(edited), content(f.live())); diff != "" {
+		t.Fatalf("an invalid configuration has changed the child (-want +got):\n%s", diff)
+	}
+
+	f.mustApply(strings.Replace(deployment, "image: one", "image: two", 1))
+	live, err := f.kube.AppsV1().Deployments(f.owner.Namespace).Get(t.Context(), "x", metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := live.Spec.Template.Spec.Containers[0]
+	if got.Image != "two" {
+		t.Errorf("got image %q, want %q", got.Image, "two")
+	}
+	if len(got.Ports) != 1 || got.Ports[0].ContainerPort != 80 {
+		t.Errorf("got ports %v, want only the configured port 80", got.Ports)
+	}
+	if got.WorkingDir != "/theirs" {
+		t.Errorf("got workingDir %q, want the other writer's %q", got.WorkingDir, "/theirs")
 	}
 }
 
 func TestKeyRemovedFromStringDataLeavesTheSecret(t *testing.T) {
 	f := newFixture(t, secrets)
-	f.mustApply(secret)
-	got := f.mustApply(strings.Replace(secret, ", b: two", "", 1)).Object["data"]
-	if want := map[string]any{"a": "b25l"}; !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+	f.mustApply(`{apiVersion: v1, kind: Secret, stringData: {a: one, b: two}}`)
+	got := f.mustApply(`{apiVersion: v1, kind: Secret, stringData: {a: one}}`)
+	if diff := cmp.Diff(map[string]any{"a": "b25l"}, got.Object["data"]); diff != "" {
+		t.Errorf("data (-want +got):\n%s", diff)
 	}
 }
 
 func TestMutatingWebhookCausesNoWrites(t *testing.T) {
 	f := newFixture(t, configMaps)
+	installMutatingWebhook(f)
+	poll.Eventually(t, "the API server to call the webhook", func() error {
+		if err := f.other.Delete(t.Context(), "x", metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+			return err
+		}
+		got, _, err := unstructured.NestedString(f.mustApply(configMap).Object, "data", "a")
+		if err == nil && got != "mutated" {
+			return fmt.Errorf("got data.a %q, want %q", got, "mutated")
+		}
+		return err
+	})
+
+	f.syncCache()
+	f.mustApply(configMap)
+	f.expectRequests()
+}
+
+// installMutatingWebhook replaces the data of the fixture's ConfigMap on each write, each time by something else.
+func installMutatingWebhook(f *fixture) {
+	t, namespace := f.t, f.owner.Namespace
+	t.Helper()
 	webhook := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var review admissionv1.AdmissionReview
-		check(json.NewDecoder(r.Body).Decode(&review))
-		review.Response = &admissionv1.AdmissionResponse{UID: review.Request.UID, Allowed: true,
+		if err := json.NewDecoder(r.Body).Decode(&review); err != nil {
+			t.Errorf("decode the AdmissionReview: %v", err)
+			return
+		}
+		const patch = `[{"op": "add", "path": "/data", "value": {"a": "mutated", "c": %q}}]`
+		review.Response = &admissionv1.AdmissionResponse{
+			UID:       review.Request.UID,
+			Allowed:   true,
 			PatchType: new(admissionv1.PatchTypeJSONPatch),
-			Patch:     fmt.Appendf(nil, `[{"op": "add", "path": "/data", "value": {"a": "mutated", "c": %q}}]`, review.Request.UID)}
-		check(json.NewEncoder(w).Encode(review))
+			Patch:     fmt.Appendf(nil, patch, review.Request.UID),
+		}
+		if err := json.NewEncoder(w).Encode(review); err != nil {
+			t.Errorf("encode the AdmissionReview: %v", err)
+		}
 	}))
-	defer webhook.Close()
+	t.Cleanup(webhook.Close)
+
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: webhook.Certificate().Raw})
-	check(plane.ForTest(t).Apply(t.Context(), fmt.Appendf(nil, `
+	manifest := fmt.Appendf(nil, `
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata: {name: %[1]s}
@@ -154,65 +247,80 @@ webhooks:
 - name: mutate.example.com
   admissionReviewVersions: [v1]
   sideEffects: None
+  timeoutSeconds: 30
   namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: %[1]s}}
   matchConditions: [{name: child, expression: "request.name == 'x'"}]
   rules: [{apiGroups: [""], apiVersions: [v1], resources: [configmaps], operations: [CREATE, UPDATE]}]
-  clientConfig: {url: %[2]q, caBundle: %[3]s}`, f.owner.Namespace, webhook.URL, base64.StdEncoding.EncodeToString(ca))))
-	eventually(t, "the webhook is active", func() bool {
-		_ = f.other.Delete(t.Context(), "x", metav1.DeleteOptions{})
-		return strings.Contains(content(f.mustApply(configMap)), "mutated")
+  clientConfig: {url: %[2]q, caBundle: %[3]s}`, namespace, webhook.URL, base64.StdEncoding.EncodeToString(ca))
+	if err := plane.ForTest(t).Apply(t.Context(), manifest); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		configurations := f.kube.AdmissionregistrationV1().MutatingWebhookConfigurations()
+		if err := configurations.Delete(context.Background(), namespace, metav1.DeleteOptions{}); err != nil {
+			t.Errorf("delete the webhook configuration: %v", err)
+		}
 	})
-	f.sync()
-	f.mustApply(configMap)
-	f.expectRequests("")
 }
 
 func TestForeignObjectIsNeverModified(t *testing.T) {
 	createForeign := func(f *fixture) {
-		must(f.other.Create(f.Context(), &unstructured.Unstructured{Object: parse(configMap)}, metav1.CreateOptions{}))
+		foreign := &unstructured.Unstructured{Object: parse(f.t, configMap)}
+		if _, err := f.other.Create(f.t.Context(), foreign, metav1.CreateOptions{}); err != nil {
+			f.t.Fatal(err)
+		}
 	}
 	for name, prepare := range map[string]func(*fixture){
 		"not cached": createForeign,
 		"cached": func(f *fixture) {
 			createForeign(f)
-			f.sync()
+			f.syncCache()
 		},
 		"has replaced the cached child": func(f *fixture) {
 			f.mustApply(configMap)
-			f.sync()
-			check(f.other.Delete(f.Context(), "x", metav1.DeleteOptions{}))
+			f.syncCache()
+			if err := f.other.Delete(f.t.Context(), "x", metav1.DeleteOptions{}); err != nil {
+				f.t.Fatal(err)
+			}
 			createForeign(f)
 		},
 		"released since it was cached": func(f *fixture) {
 			f.mustApply(configMap)
-			f.sync()
-			f.edit(remove("/metadata/ownerReferences"))
+			f.syncCache()
+			f.edit(removeField("/metadata/ownerReferences"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, configMaps)
 			prepare(f)
 			before := f.live()
-			_, err := f.apply(strings.Replace(configMap, "one", "two", 1))
-			if after := f.live(); !apierrors.IsAlreadyExists(err) || !reflect.DeepEqual(after, before) {
-				t.Errorf("got %v and %v", err, after)
+
+			if _, err := f.apply(strings.Replace(configMap, "one", "two", 1)); !apierrors.IsAlreadyExists(err) {
+				t.Errorf("got error %v, want AlreadyExists", err)
+			}
+			if diff := cmp.Diff(before, f.live()); diff != "" {
+				t.Errorf("Apply has modified the object (-before +after):\n%s", diff)
 			}
 		})
 	}
 }
 
+// The unit tests have the exact limit. On the real clock, the number of rounds depends on how long they take.
 func TestFightIsRateLimited(t *testing.T) {
 	f := newFixture(t, configMaps)
-	_, err := f.apply(configMap)
+	f.mustApply(configMap)
+	var err error
 	for round := 0; round < 100 && err == nil; round++ {
-		f.edit(set("/data/a", "theirs"))
-		f.sync()
+		f.edit(setField("/data/a", "theirs"))
+		f.syncCache()
 		_, err = f.apply(configMap)
 	}
-	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), `field manager "intruder" keeps changing .data.a`) {
-		t.Fatalf("got %v", err)
+	const want = `field manager "intruder" keeps changing .data.a`
+	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), want) {
+		t.Fatalf("got error %v, want Invalid with %q", err, want)
 	}
-	f.expectRequests("")
+	f.expectRequests()
+
 	f.mustApply(strings.Replace(configMap, "one", "two", 1)) // a new configuration is not held up
 	f.expectRequests("PATCH 200")
 }
@@ -221,17 +329,25 @@ func TestFightIsRateLimited(t *testing.T) {
 func TestChildFollowsItsOwnersShard(t *testing.T) {
 	f := newFixture(t, deployments)
 	f.set.Retain = [][]string{{"spec", "replicas"}}
-	want := f.mustApply(deployment)
+	created := f.mustApply(deployment)
+	withoutReplicas := strings.Replace(deployment, "replicas: 3", "", 1)
 	moveTo := func(shard string) {
+		t.Helper()
 		f.owner.Labels = map[string]string{informer.ShardLabel: shard}
-		got := f.mustApply(strings.Replace(deployment, "replicas: 3,", "", 1))
-		if got.GetLabels()[informer.ShardLabel] != shard || got.GetUID() != want.GetUID() || content(got) != content(want) {
-			t.Errorf("after a move to %q: %v", shard, got)
+		moved := f.mustApply(withoutReplicas)
+		if got := moved.GetLabels()[informer.ShardLabel]; got != shard {
+			t.Errorf("got shard %q, want %q", got, shard)
+		}
+		if moved.GetUID() != created.GetUID() {
+			t.Errorf("got UID %s after a move to %q, want the same object, %s", moved.GetUID(), shard, created.GetUID())
+		}
+		if diff := cmp.Diff(content(created), content(moved)); diff != "" {
+			t.Errorf("content after a move to %q (-want +got):\n%s", shard, diff)
 		}
 	}
 	moveTo("a")
 	moveTo("b")
 	moveTo("")
-	f.edit(set("/metadata/labels", "{"+informer.ShardLabel+": by-hand}"))
+	f.edit(setField("/metadata/labels", "{"+informer.ShardLabel+": by-hand}"))
 	moveTo("")
 }

@@ -2,157 +2,287 @@ package child_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"net/http"
-	"os"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
+	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/rest"
-	"sigs.k8s.io/yaml"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-var plane = controlplane.Shared{Config: controlplane.Config{Full: true}} // with the garbage collector
+// The unit tests check which requests a Set sends, given a cache and scripted responses. That the API server responds
+// like the scripts is the subject of the system tests.
 
-func TestMain(m *testing.M) { os.Exit(plane.Main(m)) }
+const (
+	fieldManager   = "test"
+	hashAnnotation = "steadwatch.tejo.dev/applied-hash"
+)
 
 var (
-	ownerKind   = corev1.SchemeGroupVersion.WithKind("ServiceAccount")
-	configMaps  = corev1.SchemeGroupVersion.WithResource("configmaps")
-	secrets     = corev1.SchemeGroupVersion.WithResource("secrets")
-	services    = corev1.SchemeGroupVersion.WithResource("services")
-	deployments = schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "deployments"}
-	widgets     = schema.GroupVersionResource{Group: "test.example.com", Version: "v1", Resource: "widgets"}
+	ownerKind  = corev1.SchemeGroupVersion.WithKind("ServiceAccount")
+	configMaps = corev1.SchemeGroupVersion.WithResource("configmaps")
+
+	ownerCreated = time.Date(2020, time.January, 1, 0, 0, 0, 0, time.UTC)
+
+	errNotFound      = apierrors.NewNotFound(configMaps.GroupResource(), "x")
+	errAlreadyExists = apierrors.NewAlreadyExists(configMaps.GroupResource(), "x")
+	errConflict      = apierrors.NewConflict(configMaps.GroupResource(), "x", errors.New("the object has been modified"))
+	errForbidden     = apierrors.NewForbidden(configMaps.GroupResource(), "x", errors.New("exceeded quota"))
+	errInvalid       = apierrors.NewInvalid(schema.GroupKind{Kind: "ConfigMap"}, "x", nil)
+	errUnavailable   = apierrors.NewServiceUnavailable("etcd is down")
 )
 
 type object = *unstructured.Unstructured
-
-// fixture is a Set on a real API server, with one child named "x". Its informer never starts: the cache is stale until
-// the test calls sync.
-type fixture struct {
-	*testing.T
-	kube     kubernetes.Interface
-	other    dynamic.ResourceInterface // another writer
-	owner    *corev1.ServiceAccount
-	cached   *informer.Shared[object]
-	set      *child.Set[object]
-	requests []string
-}
-
-func newFixture(t *testing.T, resource schema.GroupVersionResource) *fixture {
-	control := plane.ForTest(t)
-	namespace := control.Namespace(t)
-	f := &fixture{T: t, kube: kubernetes.NewForConfigOrDie(control.Config())}
-	f.other = dynamic.NewForConfigOrDie(control.Config()).Resource(resource).Namespace(namespace)
-	f.owner = must(f.kube.CoreV1().ServiceAccounts(namespace).Create(t.Context(),
-		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "owner"}}, metav1.CreateOptions{}))
-
-	config := control.Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return roundTripper(func(r *http.Request) (*http.Response, error) {
-			response, err := next.RoundTrip(r)
-			if err == nil {
-				f.requests = append(f.requests, fmt.Sprint(r.Method, " ", response.StatusCode))
-			}
-			return response, err
-		})
-	})
-	client := dynamic.NewForConfigOrDie(config).Resource(resource)
-	f.cached = informer.Namespaced[object](informer.NewFactory(&rest.Config{}), resource, informer.Options{})
-	f.set = child.NewSet(ownerKind, f.cached, func(ns string) typed { return typed{client.Namespace(ns)} }, "test")
-	return f
-}
 
 // configuration is an apply configuration of any kind.
 type configuration map[string]any
 
 func (configuration) IsApplyConfiguration() {}
 
-func parse(text string) (c configuration) {
-	check(yaml.Unmarshal([]byte(text), &c))
-	check(unstructured.SetNestedField(c, "x", "metadata", "name"))
-	return c
+// parseYAML is for literals in tests, so an error is a typo.
+func parseYAML(text string) map[string]any {
+	var content map[string]any
+	if err := yaml.Unmarshal([]byte(text), &content); err != nil {
+		panic(fmt.Sprintf("parse %s: %v", text, err))
+	}
+	return content
 }
 
-func (f *fixture) apply(text string) (object, error) {
-	f.requests = nil
-	return f.set.Apply(f.Context(), f.owner, parse(text))
+// parse returns the configuration of a child named "x".
+func parse(t *testing.T, manifest string) configuration {
+	t.Helper()
+	content := parseYAML(manifest)
+	if err := unstructured.SetNestedField(content, "x", "metadata", "name"); err != nil {
+		t.Fatal(err)
+	}
+	return content
 }
 
-func (f *fixture) mustApply(text string) object {
-	f.Helper()
-	o, err := f.apply(text)
+// change modifies the metadata of an owner or of a child.
+type change func(metav1.Object)
+
+func deleting(o metav1.Object) {
+	o.SetDeletionTimestamp(new(metav1.NewTime(ownerCreated.Add(time.Hour))))
+}
+
+func orphaned(o metav1.Object) { o.SetOwnerReferences(nil) }
+
+func clusterScoped(o metav1.Object) { o.SetNamespace("") }
+
+// named sets the name, and the UID to name-uid.
+func named(name string) change {
+	return func(o metav1.Object) {
+		o.SetName(name)
+		o.SetUID(types.UID(name + "-uid"))
+	}
+}
+
+func inNamespace(namespace string) change {
+	return func(o metav1.Object) { o.SetNamespace(namespace) }
+}
+
+func inShard(shard string) change {
+	return func(o metav1.Object) { o.SetLabels(map[string]string{informer.ShardLabel: shard}) }
+}
+
+func atVersion(resourceVersion string) change {
+	return func(o metav1.Object) { o.SetResourceVersion(resourceVersion) }
+}
+
+// controlledBy replaces the controller by one with another UID than that of newOwner.
+func controlledBy(kind, name string) change {
+	return func(o metav1.Object) {
+		o.SetOwnerReferences([]metav1.OwnerReference{{Kind: kind, Name: name, UID: "other-uid", Controller: new(true)}})
+	}
+}
+
+func managedBy(entries ...metav1.ManagedFieldsEntry) change {
+	return func(o metav1.Object) { o.SetManagedFields(entries) }
+}
+
+// ours returns the entry of the Set's own apply. It owns the hash and fields, which is FieldsV1 in YAML.
+func ours(fields string) metav1.ManagedFieldsEntry {
+	owned := parseYAML(fields)
+	maps.Copy(owned, parseYAML(`{f:metadata: {f:annotations: {f:`+hashAnnotation+`: {}}}}`))
+	return newEntry(fieldManager, metav1.ManagedFieldsOperationApply, owned)
+}
+
+// theirs returns the entry of an update by the field manager "intruder".
+func theirs(fields string) metav1.ManagedFieldsEntry {
+	return newEntry("intruder", metav1.ManagedFieldsOperationUpdate, parseYAML(fields))
+}
+
+func newEntry(manager string, operation metav1.ManagedFieldsOperationType, fields map[string]any) metav1.ManagedFieldsEntry {
+	data, _ := (&unstructured.Unstructured{Object: fields}).MarshalJSON() // it was decoded from JSON
+	return metav1.ManagedFieldsEntry{
+		Manager:   manager,
+		Operation: operation,
+		Time:      new(metav1.NewTime(ownerCreated.Add(time.Minute))),
+		FieldsV1:  metav1.NewFieldsV1(strings.TrimSpace(string(data))),
+	}
+}
+
+// newOwner returns the owner prod/owner.
+func newOwner(changes ...change) metav1.Object {
+	owner := &metav1.ObjectMeta{Namespace: "prod", Name: "owner", UID: "owner-uid", CreationTimestamp: metav1.NewTime(ownerCreated)}
+	for _, change := range changes {
+		change(owner)
+	}
+	return owner
+}
+
+// newChild returns the child prod/x that Apply creates from manifest for newOwner, with the UID x-uid and the
+// resourceVersion 7. It has no managedFields unless a change adds them.
+func newChild(t *testing.T, manifest string, changes ...change) object {
+	t.Helper()
+	set, _ := newSet(t, []call{{request: applyCreate}})
+	created, err := set.Apply(t.Context(), newOwner(), parse(t, manifest))
 	if err != nil {
-		f.Fatal(err)
+		t.Fatal(err)
+	}
+	created.SetUID("x-uid")
+	created.SetResourceVersion("7")
+	return changed(created, changes...)
+}
+
+// changed returns a modified copy of o.
+func changed(o object, changes ...change) object {
+	o = o.DeepCopy()
+	for _, change := range changes {
+		change(o)
 	}
 	return o
 }
 
-// expectRequests checks the requests of the last apply.
-func (f *fixture) expectRequests(want string) {
-	f.Helper()
-	if got := strings.Join(f.requests, ", "); got != want {
-		f.Errorf("requests: %q, want %q", got, want)
-	}
-}
-
-func (f *fixture) live() object { return must(f.other.Get(f.Context(), "x", metav1.GetOptions{})) }
-
-func (f *fixture) sync() {
-	o := f.live()
-	child.TrimMetadata(o)
-	check(f.cached.GetIndexer().Add(o))
-}
-
-// edit sends a JSON patch, written in YAML, as the field manager "intruder".
-func (f *fixture) edit(operations string) object {
-	patch := must(yaml.YAMLToJSON([]byte("[" + operations + "]")))
-	return must(f.other.Patch(f.Context(), "x", types.JSONPatchType, patch, metav1.PatchOptions{FieldManager: "intruder"}))
-}
-
-// typed gives the dynamic client the signatures of a generated one.
-type typed struct{ dynamic.ResourceInterface }
-
-func (c typed) Get(ctx context.Context, name string, o metav1.GetOptions) (object, error) {
-	return c.ResourceInterface.Get(ctx, name, o)
-}
-
-func (c typed) Create(ctx context.Context, u object, o metav1.CreateOptions) (object, error) {
-	return c.ResourceInterface.Create(ctx, u, o)
-}
-
-func (c typed) Delete(ctx context.Context, name string, o metav1.DeleteOptions) error {
-	return c.ResourceInterface.Delete(ctx, name, o)
-}
-
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
-func eventually(t *testing.T, what string, done func() bool) {
+// newSet returns a Set whose informer never starts and has the cached objects.
+func newSet(t *testing.T, script []call, cached ...object) (*child.Set[object], *scriptedServer) {
 	t.Helper()
-	controlplane.Eventually(t, 2*time.Minute, what, func() (bool, string) { return done(), "not so" })
+	shared := newInformer()
+	for _, o := range cached {
+		if err := shared.GetIndexer().Add(o); err != nil {
+			t.Fatal(err)
+		}
+	}
+	server := &scriptedServer{script: script}
+	return child.NewSet(ownerKind, shared, server.client, fieldManager), server
 }
 
-func check(err error) {
-	if err != nil {
-		panic(err)
+// newInformer returns an informer for objects of any kind. Its resource only shows in error messages.
+func newInformer() *informer.Shared[object] {
+	return informer.Namespaced[object](informer.NewFactory(&rest.Config{}), configMaps, informer.Options{})
+}
+
+// The frequent requests, as scriptedServer records them. Each write shows its preconditions.
+const (
+	get           = "get prod/x"
+	applyCreate   = "apply prod/x resourceVersion=1" // no object has this version, so it can only create
+	applyVersion7 = "apply prod/x uid=x-uid resourceVersion=7"
+	applyVersion8 = "apply prod/x uid=x-uid resourceVersion=8"
+)
+
+// call is a request that a test expects, and the response to it. Without a response or an error, a write returns what
+// was sent, with the resourceVersion 99.
+type call struct {
+	request  string
+	response object
+	err      error
+}
+
+// scriptedServer records requests, and responds to each with the next call of its script.
+type scriptedServer struct {
+	script []call
+
+	requests      []string
+	bodies        []object // one for each request; nil for a get or a delete
+	patchOptions  metav1.PatchOptions
+	createOptions metav1.CreateOptions
+}
+
+func (s *scriptedServer) respond(request string, body object) (object, error) {
+	n := len(s.requests)
+	s.requests = append(s.requests, request)
+	s.bodies = append(s.bodies, body)
+	switch {
+	case n >= len(s.script) || s.script[n].request != request:
+		return nil, fmt.Errorf("unexpected request %q", request)
+	case s.script[n].err != nil:
+		return nil, s.script[n].err
+	case s.script[n].response != nil || body == nil:
+		return s.script[n].response.DeepCopy(), nil
+	}
+	return changed(body, atVersion("99")), nil
+}
+
+// expectScriptDone ends the test unless the server has received exactly the requests of its script.
+func (s *scriptedServer) expectScriptDone(t *testing.T) {
+	t.Helper()
+	var want []string
+	for _, call := range s.script {
+		want = append(want, call.request)
+	}
+	if diff := cmp.Diff(want, s.requests); diff != "" {
+		t.Fatalf("requests (-want +got):\n%s", diff)
 	}
 }
 
-func must[T any](value T, err error) T {
-	check(err)
-	return value
+func (s *scriptedServer) client(namespace string) scriptedClient { return scriptedClient{s, namespace} }
+
+// scriptedClient is the child.Client of a scriptedServer.
+type scriptedClient struct {
+	server    *scriptedServer
+	namespace string
+}
+
+func (c scriptedClient) Get(_ context.Context, name string, _ metav1.GetOptions) (object, error) {
+	return c.server.respond(fmt.Sprintf("get %s/%s", c.namespace, name), nil)
+}
+
+func (c scriptedClient) Create(_ context.Context, body object, options metav1.CreateOptions) (object, error) {
+	c.server.createOptions = options
+	request := fmt.Sprintf("create %s/%s", c.namespace, body.GetName())
+	if slices.Contains(options.DryRun, metav1.DryRunAll) {
+		request += " dryRun"
+	}
+	if version := body.GetResourceVersion(); version != "" {
+		request += " resourceVersion=" + version
+	}
+	return c.server.respond(request, body)
+}
+
+func (c scriptedClient) Patch(_ context.Context, name string, patchType types.PatchType, data []byte,
+	options metav1.PatchOptions, _ ...string) (object, error) {
+	c.server.patchOptions = options
+	body := &unstructured.Unstructured{Object: parseYAML(string(data))}
+	verb := map[types.PatchType]string{types.ApplyPatchType: "apply", types.MergePatchType: "merge-patch"}[patchType]
+	request := fmt.Sprintf("%s %s/%s", verb, c.namespace, name)
+	if uid := body.GetUID(); uid != "" {
+		request += " uid=" + string(uid)
+	}
+	return c.server.respond(request+" resourceVersion="+body.GetResourceVersion(), body)
+}
+
+func (c scriptedClient) Delete(_ context.Context, name string, options metav1.DeleteOptions) error {
+	request := fmt.Sprintf("delete %s/%s", c.namespace, name)
+	if p := options.Preconditions; p != nil && p.UID != nil {
+		request += " uid=" + string(*p.UID)
+	}
+	if policy := options.PropagationPolicy; policy != nil {
+		request += " propagation=" + string(*policy)
+	}
+	_, err := c.server.respond(request, nil)
+	return err
 }

@@ -1,11 +1,13 @@
 package child_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"sync"
 	"testing"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -19,6 +21,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -27,118 +30,186 @@ import (
 func TestNoChildIsCreatedForADeletedOwner(t *testing.T) {
 	f := newFixture(t, deployments)
 	f.mustApply(deployment)
-	f.sync()
-	owners := f.kube.CoreV1().ServiceAccounts(f.owner.Namespace)
-	check(owners.Delete(t.Context(), "owner", metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationForeground)}))
-	f.owner.DeletionTimestamp = new(metav1.Now())
+	f.syncCache()
 
-	// The shard label makes Apply write, although the cache still has the child.
-	f.owner.Labels = map[string]string{informer.ShardLabel: "a"}
-	eventually(t, "the owner is gone", func() bool {
-		_, err := owners.Get(t.Context(), "owner", metav1.GetOptions{})
-		return apierrors.IsNotFound(err)
-	})
-	eventually(t, "the child is gone", func() bool {
-		return len(must(f.other.List(t.Context(), metav1.ListOptions{})).Items) == 0
-	})
-	_, applyErr := f.apply(deployment)
-	_, createErr := f.set.Create(t.Context(), f.owner, &unstructured.Unstructured{Object: parse(deployment)})
-	if !errors.Is(applyErr, child.ErrOwnerDeleted) || !errors.Is(createErr, child.ErrOwnerDeleted) {
-		t.Errorf("Apply: %v, Create: %v", applyErr, createErr)
+	owners := f.kube.CoreV1().ServiceAccounts(f.owner.Namespace)
+	foreground := metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationForeground)}
+	if err := owners.Delete(t.Context(), f.owner.Name, foreground); err != nil {
+		t.Fatal(err)
 	}
-	f.expectRequests("PATCH 409, GET 404")
+	poll.Eventually(t, "the garbage collector", func() error {
+		if _, err := owners.Get(t.Context(), f.owner.Name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+			return errors.Join(errors.New("got no NotFound for the owner, want it deleted"), err)
+		}
+		if _, err := f.other.Get(t.Context(), "x", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+			return errors.Join(errors.New("got no NotFound for the child, want it deleted"), err)
+		}
+		return nil
+	})
+
+	f.owner.DeletionTimestamp = new(metav1.Now())
+	f.owner.Labels = map[string]string{informer.ShardLabel: "a"} // makes Apply write, although the cache still has the child
+	if _, err := f.apply(deployment); !errors.Is(err, child.ErrOwnerDeleted) {
+		t.Errorf("Apply: got error %v, want ErrOwnerDeleted", err)
+	}
+	template := &unstructured.Unstructured{Object: parse(t, deployment)}
+	if _, err := f.set.Create(t.Context(), f.owner, template); !errors.Is(err, child.ErrOwnerDeleted) {
+		t.Errorf("Create: got error %v, want ErrOwnerDeleted", err)
+	}
+	f.expectRequests("PATCH 409", "GET 404")
 }
 
-func TestCreateAndPruneJob(t *testing.T) {
+// startInformers runs the informers of factory until the test ends, and waits until they have synced.
+func startInformers(t *testing.T, factory *informer.Factory) {
+	t.Helper()
+	if err := factory.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	poll.Eventually(t, "the caches to sync", func() error { return factory.SyncError(metav1.NamespaceAll) })
+}
+
+func TestCreatedJobIsListedAtOnceAndPrunedWithItsPod(t *testing.T) {
 	f := newFixture(t, configMaps)
 	f.owner.Labels = map[string]string{informer.ShardLabel: "a"}
-	config, watchMayDeliver := plane.ForTest(t).Config(), make(chan struct{})
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return roundTripper(func(r *http.Request) (*http.Response, error) {
-			response, err := next.RoundTrip(r)
-			if err == nil && r.URL.Query().Has("watch") {
-				response.Body = lateBody{response.Body, watchMayDeliver}
-			}
-			return response, err
-		})
-	})
+	var watches watchGate
+	config := plane.ForTest(t).Config()
+	config.Wrap(watches.wrap)
 	factory := informer.NewFactory(config, f.owner.Namespace)
 	kube := kubernetes.NewForConfigOrDie(factory.ClientConfig())
 	cached := informer.Namespaced[*batchv1.Job](factory, batchv1.SchemeGroupVersion.WithResource("jobs"), informer.Options{})
-	jobs := child.NewSet(ownerKind, cached, kube.BatchV1().Jobs, "test")
-	check(factory.Start(t.Context()))
-	informer.WaitForCacheSync(t.Context(), factory.Informers()...)
+	jobs := child.NewSet(ownerKind, cached, kube.BatchV1().Jobs, fieldManager)
+	startInformers(t, factory)
 
 	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{GenerateName: "run-"}}
 	job.Spec.Template.Spec = corev1.PodSpec{RestartPolicy: "Never", Containers: []corev1.Container{{Name: "a", Image: "a"}}}
-	for want := 1; want <= 2; want++ {
-		created := must(jobs.Create(t.Context(), f.owner, job))
-		if got := len(jobs.List(f.owner)); got != want || created.Labels[informer.ShardLabel] != "a" {
-			t.Fatalf("%d children, want %d; labels %v", got, want, created.Labels)
+	watches.holdDuring(func() {
+		for want := 1; want <= 2; want++ {
+			created, err := jobs.Create(t.Context(), f.owner, job)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := created.Labels[informer.ShardLabel]; got != "a" {
+				t.Errorf("got shard %q, want the owner's %q", got, "a")
+			}
+			if got := len(jobs.List(f.owner)); got != want {
+				t.Fatalf("got %d children before any watch event, want %d", got, want)
+			}
 		}
-	}
-	close(watchMayDeliver)
+	})
 
-	pods := func() []corev1.Pod {
-		return must(kube.CoreV1().Pods(f.owner.Namespace).List(t.Context(), metav1.ListOptions{})).Items
+	waitForPodsOf := func(want ...*batchv1.Job) {
+		t.Helper()
+		poll.Eventually(t, "one pod for each Job", func() error {
+			pods, err := kube.CoreV1().Pods(f.owner.Namespace).List(t.Context(), metav1.ListOptions{})
+			if err != nil {
+				return err
+			}
+			if len(pods.Items) != len(want) {
+				return fmt.Errorf("got %d pods, want %d", len(pods.Items), len(want))
+			}
+			for _, job := range want {
+				if !slices.ContainsFunc(pods.Items, func(pod corev1.Pod) bool { return metav1.IsControlledBy(&pod, job) }) {
+					return fmt.Errorf("got no pod of Job %s, want one", job.Name)
+				}
+			}
+			return nil
+		})
 	}
-	eventually(t, "both Jobs have a pod", func() bool { return len(pods()) == 2 })
-	keep := jobs.List(f.owner)[0]
-	check(jobs.Prune(t.Context(), f.owner, keep))
-	eventually(t, "only the pod of the kept Job is left", func() bool {
-		left := pods()
-		return len(left) == 1 && metav1.IsControlledBy(&left[0], keep)
+	both := jobs.List(f.owner)
+	if len(both) != 2 {
+		t.Fatalf("got %d children once the watch has resumed, want 2", len(both))
+	}
+	waitForPodsOf(both...)
+	if err := jobs.Prune(t.Context(), f.owner, both[0]); err != nil {
+		t.Fatal(err)
+	}
+	waitForPodsOf(both[0])
+}
+
+// watchGate can hold back what the watches of a client receive.
+type watchGate struct{ mu sync.Mutex }
+
+// holdDuring calls f. What the API server sends to a watch in the meantime arrives afterwards.
+func (g *watchGate) holdDuring(f func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	f()
+}
+
+func (g *watchGate) wrap(next http.RoundTripper) http.RoundTripper {
+	return roundTripper(func(r *http.Request) (*http.Response, error) {
+		response, err := next.RoundTrip(r)
+		if err == nil && r.URL.Query().Has("watch") {
+			response.Body = gatedBody{response.Body, g}
+		}
+		return response, err
 	})
 }
 
-// lateBody holds back a watch's events for the test's Jobs until a channel is closed.
-type lateBody struct {
+type gatedBody struct {
 	io.ReadCloser
-	until <-chan struct{}
+	gate *watchGate
 }
 
-func (b lateBody) Read(p []byte) (int, error) {
+func (b gatedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if bytes.Contains(p[:n], []byte("run-")) {
-		<-b.until
-	}
+	b.gate.mu.Lock() // waits for holdDuring
+	defer b.gate.mu.Unlock()
 	return n, err
 }
 
 // A cluster-scoped owner has a cluster-scoped and a namespaced child, neither with the owner's name.
 func TestChildOfAnotherNameOrScopeIsRecreated(t *testing.T) {
 	control, ctx := plane.ForTest(t), t.Context()
-	name, kind := control.Namespace(t), corev1.SchemeGroupVersion.WithKind("Namespace")
-	factory, queue := informer.NewFactory(control.Config()), controller.NewQueue("", controller.Options{})
-	kube := kubernetes.NewForConfigOrDie(factory.ClientConfig())
+	namespace := control.Namespace(t)
+	roleName := namespace + "-admin"
+	kind := corev1.SchemeGroupVersion.WithKind("Namespace")
+
+	factory := informer.NewFactory(control.Config())
 	owners := informer.ClusterScoped[*corev1.Namespace](factory, corev1.SchemeGroupVersion.WithResource("namespaces"),
-		informer.Options{LabelSelector: corev1.LabelMetadataName + "=" + name})
+		informer.Options{LabelSelector: corev1.LabelMetadataName + "=" + namespace})
 	cachedRoles := informer.ClusterScoped[*rbacv1.ClusterRole](factory, rbacv1.SchemeGroupVersion.WithResource("clusterroles"),
 		informer.Options{})
 	cachedSecrets := informer.Namespaced[*corev1.Secret](factory, secrets, informer.Options{})
+
+	queue := controller.NewQueue("", controller.Options{})
+	t.Cleanup(queue.ShutDown)
 	owners.AddEventHandler(queue.EnqueueSelf())
 	cachedRoles.AddEventHandler(queue.EnqueueOwner(kind, owners.GetIndexer()))
 	cachedSecrets.AddEventHandler(queue.EnqueueOwner(kind, owners.GetIndexer()))
-	roles := child.NewSet(kind, cachedRoles, child.ClusterScoped(kube.RbacV1().ClusterRoles()), "test")
-	tokens := child.NewSet(kind, cachedSecrets, kube.CoreV1().Secrets, "test")
-	check(factory.Start(ctx))
-	informer.WaitForCacheSync(ctx, factory.Informers()...)
-	go queue.Run(ctx, func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
-		owner := must(owners.Get(key))
-		_, roleErr := roles.Apply(ctx, owner, rbacv1ac.ClusterRole(name+"-admin"))
-		_, tokenErr := tokens.Apply(ctx, owner, corev1ac.Secret("token", name))
+
+	kube := kubernetes.NewForConfigOrDie(factory.ClientConfig())
+	roles := child.NewSet(kind, cachedRoles, child.ClusterScoped(kube.RbacV1().ClusterRoles()), fieldManager)
+	tokens := child.NewSet(kind, cachedSecrets, kube.CoreV1().Secrets, fieldManager)
+	reconcile := func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+		owner, err := owners.Get(key)
+		if err != nil {
+			return controller.Result{}, err
+		}
+		_, roleErr := roles.Apply(ctx, owner, rbacv1ac.ClusterRole(roleName))
+		_, tokenErr := tokens.Apply(ctx, owner, corev1ac.Secret("token", namespace))
 		return controller.Result{}, errors.Join(roleErr, tokenErr)
+	}
+
+	startInformers(t, factory)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		if err := queue.Run(ctx, reconcile); err != nil {
+			t.Errorf("Run: got error %v, want none", err)
+		}
 	})
 
+	// One kind after the other, so that the events of one cannot stand in for those of the other.
 	user := kubernetes.NewForConfigOrDie(control.Config())
 	for range 3 {
-		eventually(t, "there is a ClusterRole to delete", func() bool {
-			return user.RbacV1().ClusterRoles().Delete(ctx, name+"-admin", metav1.DeleteOptions{}) == nil
+		poll.Eventually(t, "a ClusterRole to delete", func() error {
+			return user.RbacV1().ClusterRoles().Delete(ctx, roleName, metav1.DeleteOptions{})
 		})
 	}
 	for range 3 {
-		eventually(t, "there is a Secret to delete", func() bool {
-			return user.CoreV1().Secrets(name).Delete(ctx, "token", metav1.DeleteOptions{}) == nil
+		poll.Eventually(t, "a Secret to delete", func() error {
+			return user.CoreV1().Secrets(namespace).Delete(ctx, "token", metav1.DeleteOptions{})
 		})
 	}
 }

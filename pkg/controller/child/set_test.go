@@ -2,43 +2,212 @@ package child_test
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
+	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
-	"k8s.io/client-go/kubernetes/fake"
-	"k8s.io/client-go/rest"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
+func TestCreateSendsACopyWithTheOwnerAndItsShard(t *testing.T) {
+	const manifest = `{metadata: {generateName: run-, labels: {team: shop}}}`
+	set, server := newSet(t, []call{{request: "create prod/"}})
+	template := &unstructured.Unstructured{Object: parseYAML(manifest)}
+
+	if _, err := set.Create(t.Context(), newOwner(inShard("a")), template); err != nil {
+		t.Fatal(err)
+	}
+
+	server.expectScriptDone(t)
+	want := parseYAML(`
+metadata:
+  namespace: prod
+  generateName: run-
+  labels: {team: shop, ` + informer.ShardLabel + `: a}
+  ownerReferences:
+  - {apiVersion: v1, kind: ServiceAccount, name: owner, uid: owner-uid, controller: true, blockOwnerDeletion: true}`)
+	if diff := cmp.Diff(want, server.bodies[0].Object); diff != "" {
+		t.Errorf("body (-want +got):\n%s", diff)
+	}
+	if got := server.createOptions.FieldManager; got != fieldManager {
+		t.Errorf("got field manager %q, want %q", got, fieldManager)
+	}
+	if diff := cmp.Diff(parseYAML(manifest), template.Object); diff != "" {
+		t.Errorf("Create has modified its argument (-want +got):\n%s", diff)
+	}
+}
+
+func TestCreateSendsNothingForADeletedOwner(t *testing.T) {
+	set, server := newSet(t, nil)
+
+	_, err := set.Create(t.Context(), newOwner(deleting), &unstructured.Unstructured{})
+
+	server.expectScriptDone(t)
+	if !errors.Is(err, child.ErrOwnerDeleted) || !controller.IsTerminal(err) {
+		t.Errorf("got error %v, want ErrOwnerDeleted, which is terminal", err)
+	}
+}
+
+func TestCreateSendsNothingToAnotherNamespace(t *testing.T) {
+	set, server := newSet(t, nil)
+
+	_, err := set.Create(t.Context(), newOwner(), changed(&unstructured.Unstructured{}, inNamespace("dev")))
+
+	server.expectScriptDone(t)
+	if !controller.IsTerminal(err) {
+		t.Errorf("got error %v, want a terminal one", err)
+	}
+}
+
 func TestListReturnsOnlyTheOwnersChildren(t *testing.T) {
-	cached := informer.Namespaced[*corev1.Secret](informer.NewFactory(&rest.Config{}), secrets, informer.Options{})
-	children := child.NewSet(ownerKind, cached, fake.NewClientset().CoreV1().Secrets, "test")
-	for _, uid := range []string{"a", "b"} {
-		owner := &metav1.ObjectMeta{Namespace: "prod", Name: uid, UID: types.UID(uid)}
-		check(cached.GetIndexer().Add(must(children.Apply(t.Context(), owner, corev1ac.Secret(uid, "")))))
-		if got := children.List(owner); len(got) != 1 || got[0].Name != uid || got[0].Namespace != "prod" {
-			t.Errorf("children of %s: %v", uid, got)
+	own := newChild(t, settings)
+	notController := changed(own, named("not-controller"))
+	notController.SetOwnerReferences([]metav1.OwnerReference{{UID: newOwner().GetUID()}})
+	objects := []object{
+		changed(own, named("a")),
+		changed(own, named("b")),
+		changed(own, named("of-other"), controlledBy("ServiceAccount", "other")),
+		changed(own, named("orphan"), orphaned),
+		notController,
+	}
+
+	for name, prepare := range map[string]func(*informer.Shared[object]){
+		"the first List adds the index": func(*informer.Shared[object]) {},
+		"another Set has added the index": func(cached *informer.Shared[object]) {
+			child.NewSet(ownerKind, cached, new(scriptedServer).client, "other").List(newOwner())
+		},
+		// A reconcile that outlasts the informers must not conclude that its children are missing.
+		"the informer has stopped and accepts no index": func(cached *informer.Shared[object]) {
+			ctx, cancel := context.WithCancel(t.Context())
+			cancel()
+			cached.Informers()[0].RunWithContext(ctx)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cached := newInformer()
+			for _, o := range objects {
+				if err := cached.GetIndexer().Add(o); err != nil {
+					t.Fatal(err)
+				}
+			}
+			prepare(cached)
+			set := child.NewSet(ownerKind, cached, new(scriptedServer).client, fieldManager)
+
+			if diff := cmp.Diff([]string{"prod/a", "prod/b"}, sortedKeys(set.List(newOwner()))); diff != "" {
+				t.Errorf("children of the owner (-want +got):\n%s", diff)
+			}
+			if diff := cmp.Diff([]string{"prod/of-other"}, sortedKeys(set.List(newOwner(named("other"))))); diff != "" {
+				t.Errorf("children of the other owner (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func sortedKeys(objects []object) []string {
+	var keys []string
+	for _, o := range objects {
+		keys = append(keys, cache.MetaObjectToName(o).String())
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+const deleteX = "delete prod/x uid=x-uid propagation=Background"
+
+func TestPruneDeletesTheChildrenThatAreNotKept(t *testing.T) {
+	x := newChild(t, settings)
+	y := changed(x, named("y"))
+
+	for name, test := range map[string]struct {
+		cached []object
+		keep   []object
+		calls  []call
+	}{
+		"nothing is kept": {
+			cached: []object{x},
+			calls:  []call{{request: deleteX}},
+		},
+		"a kept child stays, whatever its version": {
+			cached: []object{x, y},
+			keep:   []object{changed(y, atVersion("8"))},
+			calls:  []call{{request: deleteX}},
+		},
+		"the same name in another namespace does not keep it": {
+			cached: []object{x},
+			keep:   []object{changed(x, inNamespace("dev"))},
+			calls:  []call{{request: deleteX}},
+		},
+		"a terminating child is not deleted again": {
+			cached: []object{changed(x, deleting)},
+		},
+		"the child of another owner stays": {
+			cached: []object{changed(x, controlledBy("ServiceAccount", "other"))},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			set, server := newSet(t, test.calls, test.cached...)
+
+			err := set.Prune(t.Context(), newOwner(), test.keep...)
+
+			server.expectScriptDone(t)
+			if err != nil {
+				t.Errorf("got error %v, want none", err)
+			}
+		})
+	}
+}
+
+// failingDeletes responds to the delete of each name with its error. Prune has no order that a script could follow.
+type failingDeletes struct {
+	child.Client[object]
+	errs map[string]error
+}
+
+func (c failingDeletes) Delete(_ context.Context, name string, _ metav1.DeleteOptions) error {
+	return c.errs[name]
+}
+
+func TestPruneContinuesAfterAnErrorAndReturnsAll(t *testing.T) {
+	client := failingDeletes{errs: map[string]error{"a": errUnavailable, "b": errConflict}}
+	cached := newInformer()
+	for name := range client.errs {
+		if err := cached.GetIndexer().Add(newChild(t, settings, named(name))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	set := child.NewSet(ownerKind, cached, child.ClusterScoped(client), fieldManager)
+
+	err := set.Prune(t.Context(), newOwner())
+
+	for name, want := range client.errs {
+		if !errors.Is(err, want) {
+			t.Errorf("got error %v, want it to include that of child %s: %v", err, name, want)
 		}
 	}
 }
 
-// A reconcile that outlasts the informers must not conclude that its children are missing.
-func TestFirstListAfterTheInformerHasStopped(t *testing.T) {
-	cached := informer.Namespaced[*corev1.Secret](informer.NewFactory(&rest.Config{}), secrets, informer.Options{})
-	children := child.NewSet(ownerKind, cached, fake.NewClientset().CoreV1().Secrets, "test")
-	owner := &metav1.ObjectMeta{Namespace: "prod", Name: "a", UID: "a"}
-	check(cached.GetIndexer().Add(must(children.Apply(t.Context(), owner, corev1ac.Secret("a", "")))))
-	check(cached.GetIndexer().Add(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "foreign"}}))
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	cached.Informers()[0].RunWithContext(ctx)
+func TestDeleteIgnoresOnlyNotFound(t *testing.T) {
+	for name, test := range map[string]struct{ response, want error }{
+		"deleted":                            {response: nil, want: nil},
+		"already gone":                       {response: errNotFound, want: nil},
+		"the name belongs to another object": {response: errConflict, want: errConflict},
+	} {
+		t.Run(name, func(t *testing.T) {
+			set, server := newSet(t, []call{{request: deleteX, err: test.response}})
 
-	if got := children.List(owner); len(got) != 1 || got[0].Name != "a" {
-		t.Errorf("children: %v", got)
+			err := set.Delete(t.Context(), newChild(t, settings))
+
+			server.expectScriptDone(t)
+			if !errors.Is(err, test.want) {
+				t.Errorf("got error %v, want %v", err, test.want)
+			}
+		})
 	}
 }

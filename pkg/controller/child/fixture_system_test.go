@@ -1,0 +1,187 @@
+package child_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/yaml"
+
+	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+var plane = controlplane.Shared{Config: controlplane.Config{Full: true}} // with the garbage collector
+
+func TestMain(m *testing.M) { os.Exit(plane.Main(m)) }
+
+var (
+	secrets     = corev1.SchemeGroupVersion.WithResource("secrets")
+	services    = corev1.SchemeGroupVersion.WithResource("services")
+	deployments = schema.GroupVersionResource{Group: "apps", Version: "v1", Resource: "deployments"}
+	widgets     = schema.GroupVersionResource{Group: "test.example.com", Version: "v1", Resource: "widgets"}
+)
+
+// fixture is a Set on a real API server, with one child named "x". Its informer never starts: the cache is stale until
+// the test calls syncCache.
+type fixture struct {
+	t        *testing.T
+	resource schema.GroupVersionResource
+	kube     kubernetes.Interface
+	other    dynamic.ResourceInterface // another writer
+	owner    *corev1.ServiceAccount
+	cached   *informer.Shared[object]
+	set      *child.Set[object]
+	requests []string // those of the Set since the start of the last apply, such as "PATCH 200"
+}
+
+func newFixture(t *testing.T, resource schema.GroupVersionResource) *fixture {
+	t.Helper()
+	control := plane.ForTest(t)
+	namespace := control.Namespace(t)
+	f := &fixture{
+		t:        t,
+		resource: resource,
+		kube:     kubernetes.NewForConfigOrDie(control.Config()),
+		other:    dynamic.NewForConfigOrDie(control.Config()).Resource(resource).Namespace(namespace),
+		cached:   informer.Namespaced[object](informer.NewFactory(&rest.Config{}), resource, informer.Options{}),
+	}
+	owner := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "owner"}}
+	owner, err := f.kube.CoreV1().ServiceAccounts(namespace).Create(t.Context(), owner, metav1.CreateOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.owner = owner
+
+	config := control.Config()
+	config.Wrap(f.recordRequests)
+	client := dynamic.NewForConfigOrDie(config).Resource(resource)
+	clientFor := func(namespace string) typedClient { return typedClient{client.Namespace(namespace)} }
+	f.set = child.NewSet(ownerKind, f.cached, clientFor, fieldManager)
+	return f
+}
+
+func (f *fixture) recordRequests(next http.RoundTripper) http.RoundTripper {
+	return roundTripper(func(r *http.Request) (*http.Response, error) {
+		response, err := next.RoundTrip(r)
+		if err == nil {
+			f.requests = append(f.requests, fmt.Sprint(r.Method, " ", response.StatusCode))
+		}
+		return response, err
+	})
+}
+
+func (f *fixture) apply(manifest string) (object, error) {
+	f.requests = nil
+	return f.set.Apply(f.t.Context(), f.owner, parse(f.t, manifest))
+}
+
+func (f *fixture) mustApply(manifest string) object {
+	f.t.Helper()
+	applied, err := f.apply(manifest)
+	if err != nil {
+		f.t.Fatalf("Apply: got error %v after the requests %q, want none", err, f.requests)
+	}
+	f.waitForDeploymentController()
+	return applied
+}
+
+// expectRequests checks the requests of the last apply.
+func (f *fixture) expectRequests(want ...string) {
+	f.t.Helper()
+	if diff := cmp.Diff(want, f.requests); diff != "" {
+		f.t.Errorf("requests (-want +got):\n%s", diff)
+	}
+}
+
+// live returns the child from the API server.
+func (f *fixture) live() object {
+	f.t.Helper()
+	live, err := f.other.Get(f.t.Context(), "x", metav1.GetOptions{})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return live
+}
+
+// syncCache does what an informer with TrimMetadata would do.
+func (f *fixture) syncCache() {
+	f.t.Helper()
+	live := f.live()
+	child.TrimMetadata(live)
+	if err := f.cached.GetIndexer().Add(live); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// edit sends a JSON patch as the field manager "intruder". The operations are those of setField and removeField.
+func (f *fixture) edit(operations ...string) object {
+	f.t.Helper()
+	patch, err := yaml.YAMLToJSON([]byte("[" + strings.Join(operations, ",") + "]"))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	edited, err := f.other.Patch(f.t.Context(), "x", types.JSONPatchType, patch, metav1.PatchOptions{FieldManager: "intruder"})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.waitForDeploymentController()
+	return edited
+}
+
+func setField(path, value string) string {
+	return fmt.Sprintf("{op: add, path: %s, value: %s}", path, value)
+}
+
+func removeField(path string) string { return fmt.Sprintf("{op: remove, path: %s}", path) }
+
+// waitForDeploymentController waits for the status updates that follow each write to a Deployment. They would make the
+// next apply conflict, and it retries only three times. The Deployments of these tests are paused, so the update that
+// reports the generation is the last one.
+func (f *fixture) waitForDeploymentController() {
+	f.t.Helper()
+	if f.resource != deployments {
+		return
+	}
+	poll.Eventually(f.t, "the status of the Deployment", func() error {
+		live := f.live()
+		observed, _, err := unstructured.NestedInt64(live.Object, "status", "observedGeneration")
+		if err == nil && observed != live.GetGeneration() {
+			return fmt.Errorf("got observedGeneration %d, want %d", observed, live.GetGeneration())
+		}
+		return err
+	})
+}
+
+// typedClient gives the dynamic client the signatures of a generated one.
+type typedClient struct{ dynamic.ResourceInterface }
+
+func (c typedClient) Get(ctx context.Context, name string, options metav1.GetOptions) (object, error) {
+	return c.ResourceInterface.Get(ctx, name, options)
+}
+
+func (c typedClient) Create(ctx context.Context, o object, options metav1.CreateOptions) (object, error) {
+	return c.ResourceInterface.Create(ctx, o, options)
+}
+
+func (c typedClient) Delete(ctx context.Context, name string, options metav1.DeleteOptions) error {
+	return c.ResourceInterface.Delete(ctx, name, options)
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
