@@ -29,8 +29,12 @@ func BenchmarkConvergedReconcile(b *testing.B) {
 	fillCaches := func() {
 		for _, i := range factory.Informers() {
 			for _, tracker := range []clienttesting.ObjectTracker{kube.Tracker(), client.Tracker()} {
-				if o, err := tracker.Get(i.Resource(), app.Namespace, app.Name); err == nil {
-					_ = i.GetIndexer().Add(o)
+				o, err := tracker.Get(i.Resource(), app.Namespace, app.Name)
+				if err != nil {
+					continue // it is in the other tracker, or does not exist yet
+				}
+				if err := i.GetIndexer().Add(o); err != nil {
+					b.Fatal(err)
 				}
 			}
 		}
@@ -45,6 +49,6 @@ func BenchmarkConvergedReconcile(b *testing.B) {
 		reconcile()
 	}
 	if n := len(kube.Actions()) + len(client.Actions()); n > 0 {
-		b.Errorf("%d requests, want none", n)
+		b.Errorf("got %d requests, want none", n)
 	}
 }
