@@ -3,6 +3,7 @@ package applicationroute
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -39,150 +40,338 @@ func conditions(words string) (all []metav1.Condition) {
 
 type spec = v1alpha1.ApplicationRouteSpec
 
-// reconcileCase differs from a healthy route to the Service shop on the Gateway gateways/public.
+// reconcileCase says what differs from a healthy route for the hostnames a and b, to the Service shop, on the Gateway
+// gateways/public.
 type reconcileCase struct {
-	spec                                      func(*spec)
-	feature                                   gatewayv1.FeatureName // the only one that the class lists
-	gateway, listener, listenerSet, httpRoute string                // conditions
-	served                                    gatewayv1.Hostname    // by an existing HTTPRoute that is not cached
-	reject                                    string                // a resource
+	spec           func(*spec)
+	onlyFeature    gatewayv1.FeatureName // the only one that the GatewayClass lists
+	servedHostname gatewayv1.Hostname    // by an existing HTTPRoute on the Gateway "old", which is not cached
+	denied         string                // a resource whose patches are denied
 
-	reason, message string
-	stalled         bool
-	applied         string // parent and hostnames of the HTTPRoute
+	// What the gateway reports, in the form that conditions parses.
+	gateway     string
+	listener    string
+	listenerSet string
+	httpRoute   string // Accepted=True by default
+
+	wantReason  string // of the Ready condition, which is True only for Accepted
+	wantMessage string // a part of its message
+	wantStalled bool
+	wantApplied string // the HTTPRoute, as describeHTTPRoute returns it; empty if none is applied
 }
 
-func TestReconcile(t *testing.T) {
-	tls := func(s *spec) { s.TLSSecret = "tls" }
-	timeout := func(s *spec) { s.Timeout = &metav1.Duration{Duration: time.Second} }
-	https := func(s *spec) { s.Gateway.SectionName = "https" }
-	const onGateway, onListenerSet = "Gateway/public/ [a b]", "ListenerSet/web/ [a b]"
-	for name, tc := range map[string]reconcileCase{
-		"healthy":             {reason: "Accepted", applied: onGateway},
-		"no Gateway is named": {spec: func(s *spec) { s.Gateway = nil }, reason: "NoGateway", stalled: true},
-		"Gateway is missing": {spec: func(s *spec) { s.Gateway.Namespace = "" },
-			reason: "GatewayMissing", message: `"prod/public"`, applied: onGateway},
-		"Gateway has no controller": {gateway: "Programmed=Unknown:Pending", reason: "Pending", applied: onGateway},
-		"Service is missing":        {spec: func(s *spec) { s.Backends[0].Service = "x" }, reason: "ServiceMissing", applied: onGateway},
-		"port is missing":           {spec: func(s *spec) { s.Backends[0].Port = 80 }, reason: "PortMissing", applied: onGateway},
-		"gateway has not seen the Service yet": {httpRoute: "Accepted=True ResolvedRefs=False:BackendNotFound",
-			reason: "BackendNotFound", applied: onGateway},
-		"rejection without a message": {httpRoute: "Accepted=False:NotAllowed",
-			reason: "NotAllowed", message: "HTTPRoute: NotAllowed", stalled: true, applied: onGateway},
-		"HTTPRoute is denied": {reject: "httproutes", reason: "BadRequest", stalled: true},
+func TestReconcileAppliesTheHTTPRouteAndReportsTheFirstProblem(t *testing.T) {
+	withTLS := func(s *spec) { s.TLSSecret = "tls" }
+	withTimeout := func(s *spec) { s.Timeout = &metav1.Duration{Duration: time.Second} }
+	withListener := func(s *spec) { s.Gateway.SectionName = "https" }
+	const (
+		onGateway     = "Gateway/public/ [a b]"
+		onListener    = "Gateway/public/https [a b]"
+		onListenerSet = "ListenerSet/web/ [a b]"
+		onOldGateway  = "Gateway/old/ [a]"
+	)
+	for name, test := range map[string]reconcileCase{
+		"healthy": {
+			wantReason:  "Accepted",
+			wantApplied: onGateway,
+		},
+		"no Gateway is named": {
+			spec:        func(s *spec) { s.Gateway = nil },
+			wantReason:  "NoGateway",
+			wantStalled: true,
+		},
+		"Gateway is missing": {
+			spec:        func(s *spec) { s.Gateway.Namespace = "" },
+			wantReason:  "GatewayMissing",
+			wantMessage: `"prod/public"`,
+			wantApplied: onGateway,
+		},
+		"Gateway has no controller": {
+			gateway:     "Programmed=Unknown:Pending",
+			wantReason:  "Pending",
+			wantApplied: onGateway,
+		},
+		"Service is missing": {
+			spec:        func(s *spec) { s.Backends[0].Service = "x" },
+			wantReason:  "ServiceMissing",
+			wantApplied: onGateway,
+		},
+		"port is missing": {
+			spec:        func(s *spec) { s.Backends[0].Port = 80 },
+			wantReason:  "PortMissing",
+			wantApplied: onGateway,
+		},
+		"gateway has not seen the Service yet": {
+			httpRoute:   "Accepted=True ResolvedRefs=False:BackendNotFound",
+			wantReason:  "BackendNotFound",
+			wantApplied: onGateway,
+		},
+		"rejection without a message": {
+			httpRoute:   "Accepted=False:NotAllowed",
+			wantReason:  "NotAllowed",
+			wantMessage: "HTTPRoute: NotAllowed",
+			wantStalled: true,
+			wantApplied: onGateway,
+		},
+		"HTTPRoute is denied": {
+			denied:      "httproutes",
+			wantReason:  "BadRequest",
+			wantStalled: true,
+		},
 
-		"timeout, supported":          {spec: timeout, feature: "HTTPRouteRequestTimeout", reason: "Accepted", applied: onGateway},
-		"timeout, no features listed": {spec: timeout, reason: "Accepted", applied: onGateway},
-		"timeout, unsupported":        {spec: timeout, feature: "HTTPRoute", reason: "TimeoutUnsupported", stalled: true, applied: onGateway},
+		"timeout, supported": {
+			spec:        withTimeout,
+			onlyFeature: "HTTPRouteRequestTimeout",
+			wantReason:  "Accepted",
+			wantApplied: onGateway,
+		},
+		"timeout, no features listed": {
+			spec:        withTimeout,
+			wantReason:  "Accepted",
+			wantApplied: onGateway,
+		},
+		"timeout, unsupported": {
+			spec:        withTimeout,
+			onlyFeature: "HTTPRoute",
+			wantReason:  "TimeoutUnsupported",
+			wantStalled: true,
+			wantApplied: onGateway,
+		},
 
-		"named listener": {spec: https, reason: "Accepted", applied: "Gateway/public/https [a b]"},
-		"named listener is broken": {spec: https, listener: "ResolvedRefs=False:InvalidCertificateRef",
-			reason: "InvalidCertificateRef", message: "listener https", applied: "Gateway/public/https [a b]"},
-		"another listener is broken": {gateway: "Accepted=False:ListenersNotValid", listener: "ResolvedRefs=False:X",
-			reason: "Accepted", applied: onGateway},
+		"named listener": {
+			spec:        withListener,
+			wantReason:  "Accepted",
+			wantApplied: onListener,
+		},
+		"named listener is broken": {
+			spec:        withListener,
+			listener:    "ResolvedRefs=False:InvalidCertificateRef",
+			wantReason:  "InvalidCertificateRef",
+			wantMessage: "listener https",
+			wantApplied: onListener,
+		},
+		"another listener is broken": {
+			gateway:     "Accepted=False:ListenersNotValid",
+			listener:    "ResolvedRefs=False:X",
+			wantReason:  "Accepted",
+			wantApplied: onGateway,
+		},
 
-		"TLS, accepted": {spec: tls, served: "a", listenerSet: "Accepted=True", reason: "Accepted", applied: onListenerSet},
-		"TLS, a new route is never served without": {spec: tls,
-			reason: "WaitingForGateway", message: "sectionName", applied: onListenerSet},
-		"TLS, unsupported, only the served hostname stays": {spec: tls, served: "a", feature: "HTTPRoute",
-			reason: "ListenerSetUnsupported", message: "sectionName", stalled: true, applied: "Gateway/old/ [a]"},
-		"TLS, all hostnames are new": {spec: tls, served: "c", reason: "WaitingForGateway", applied: onListenerSet},
-		"TLS, ListenerSet is denied": {spec: tls, served: "a", reject: "listenersets",
-			reason: "BadRequest", stalled: true, applied: "Gateway/old/ [a]"},
+		"TLS, accepted": {
+			spec:           withTLS,
+			servedHostname: "a",
+			listenerSet:    "Accepted=True",
+			wantReason:     "Accepted",
+			wantApplied:    onListenerSet,
+		},
+		"TLS, a new route is never served without": {
+			spec:        withTLS,
+			wantReason:  "WaitingForGateway",
+			wantMessage: "sectionName",
+			wantApplied: onListenerSet,
+		},
+		"TLS, unsupported, only the served hostname stays": {
+			spec:           withTLS,
+			servedHostname: "a",
+			onlyFeature:    "HTTPRoute",
+			wantReason:     "ListenerSetUnsupported",
+			wantMessage:    "sectionName",
+			wantStalled:    true,
+			wantApplied:    onOldGateway,
+		},
+		"TLS, all hostnames are new": {
+			spec:           withTLS,
+			servedHostname: "c",
+			wantReason:     "WaitingForGateway",
+			wantApplied:    onListenerSet,
+		},
+		"TLS, ListenerSet is denied": {
+			spec:           withTLS,
+			servedHostname: "a",
+			denied:         "listenersets",
+			wantReason:     "BadRequest",
+			wantStalled:    true,
+			wantApplied:    onOldGateway,
+		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			got, applied := tc.run(t)
-			ready := meta.FindStatusCondition(got, "Ready")
-			if ready.Reason != tc.reason || !strings.Contains(ready.Message, tc.message) ||
-				(ready.Status == metav1.ConditionTrue) != (tc.reason == "Accepted") {
-				t.Errorf("got %v, want reason %s and %q", ready, tc.reason, tc.message)
-			}
-			if meta.IsStatusConditionTrue(got, "Stalled") != tc.stalled {
-				t.Errorf("Stalled is not %v", tc.stalled)
-			}
-			if applied != tc.applied {
-				t.Errorf("applied %q, want %q", applied, tc.applied)
-			}
-		})
+		t.Run(name, test.run)
 	}
 }
 
 // run reconciles once, with seeded caches and fake clients.
-func (tc reconcileCase) run(t *testing.T) (_ []metav1.Condition, applied string) {
-	route := &v1alpha1.ApplicationRoute{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web"}, Spec: spec{
-		Hostnames: []string{"a", "b"}, Backends: []v1alpha1.Backend{{Service: "shop", Port: 8080}},
-		Gateway: &v1alpha1.GatewayReference{Namespace: "gateways", Name: "public"}}}
-	if tc.spec != nil {
-		tc.spec(&route.Spec)
-	}
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "shop"}}
-	service.Spec.Ports = []corev1.ServicePort{{Port: 443}, {Port: 8080}}
-	ports, _ := toServicePorts(service)
-	gateway := &gatewayv1.Gateway{ObjectMeta: metav1.ObjectMeta{Namespace: "gateways", Name: "public"}}
-	gateway.Spec.GatewayClassName, gateway.Status.Conditions = "example", conditions(tc.gateway)
-	gateway.Status.Listeners = []gatewayv1.ListenerStatus{{Name: "https", Conditions: conditions(tc.listener)}}
-	trimGateway(gateway)
-	class := &gatewayv1.GatewayClass{ObjectMeta: metav1.ObjectMeta{Name: "example"}}
-	if tc.feature != "" {
-		class.Status.SupportedFeatures = []gatewayv1.SupportedFeature{{Name: tc.feature}}
-	}
-
-	client, gatewayClient := fake.NewSimpleClientset(route), &gatewayfake.FakeGatewayV1{Fake: &clienttesting.Fake{}}
-	gatewayClient.AddReactor("*", "*", func(action clienttesting.Action) (bool, runtime.Object, error) {
-		r := &gatewayv1.HTTPRoute{}
-		switch patch, isPatch := action.(clienttesting.PatchAction); {
-		case action.Matches("patch", tc.reject):
-			return true, nil, apierrors.NewBadRequest("denied")
-		case action.Matches("patch", "listenersets"):
-			return true, &gatewayv1.ListenerSet{Status: gatewayv1.ListenerSetStatus{Conditions: conditions(tc.listenerSet)}}, nil
-		case isPatch:
-			err := json.Unmarshal(patch.GetPatch(), r)
-			p := r.Spec.ParentRefs[0]
-			applied = fmt.Sprintf("%s/%s/%s %s", *p.Kind, p.Name, ptr.Deref(p.SectionName, ""), r.Spec.Hostnames)
-			r.Status.Parents = []gatewayv1.RouteParentStatus{{Conditions: conditions(cmp.Or(tc.httpRoute, "Accepted=True"))}}
-			return true, r, err
-		case action.Matches("get", "httproutes") && tc.served != "":
-			r.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(route, kind)}
-			r.Spec.Hostnames = []gatewayv1.Hostname{tc.served}
-			r.Spec.ParentRefs = []gatewayv1.ParentReference{{Kind: new(gatewayv1.Kind("Gateway")), Name: "old"}}
-			return true, r, nil
-		}
-		return true, nil, apierrors.NewNotFound(action.GetResource().GroupResource(), "web")
-	})
+func (test reconcileCase) run(t *testing.T) {
+	route := test.newRoute()
+	client, gatewayClient := fake.NewSimpleClientset(route), test.newGatewayClient(route)
 	queue := controller.NewQueue("test", controller.Options{})
 	defer queue.ShutDown()
 	factory := informer.NewFactory(&rest.Config{})
 	c := New(gatewayClient, client, factory, queue, &record.FakeRecorder{}, Options{})
 	services := factory.InformersFor(corev1.SchemeGroupVersion.WithResource("services"))[0]
-	if err := cmp.Or(c.routes.GetIndexer().Add(route), services.GetIndexer().Add(ports),
-		c.gateways.GetIndexer().Add(gateway), c.classes.GetIndexer().Add(class)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Reconcile(t.Context(), cache.MetaObjectToName(route)); (err != nil) != (tc.reject != "") {
-		t.Fatalf("Reconcile returned %v", err)
-	}
-	route, err := client.NetworkingV1alpha1().ApplicationRoutes("prod").Get(t.Context(), "web", metav1.GetOptions{})
+	err := errors.Join(
+		c.routes.GetIndexer().Add(route),
+		c.gateways.GetIndexer().Add(test.cachedGateway()),
+		c.classes.GetIndexer().Add(test.cachedClass()),
+		services.GetIndexer().Add(cachedService(t)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return route.Status.Conditions, applied
+
+	_, err = c.Reconcile(t.Context(), cache.MetaObjectToName(route))
+
+	var wantErr error
+	if test.denied != "" {
+		wantErr = errDenied
+	}
+	if !errors.Is(err, wantErr) {
+		t.Fatalf("got error %v, want %v", err, wantErr)
+	}
+	if got := describeHTTPRoute(gatewayClient.applied); got != test.wantApplied {
+		t.Errorf("got HTTPRoute %q, want %q", got, test.wantApplied)
+	}
+	route, err = client.NetworkingV1alpha1().ApplicationRoutes(route.Namespace).Get(t.Context(), route.Name, metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	test.checkConditions(t, route.Status.Conditions)
 }
 
-func TestAttachedRoutesEnqueueNothing(t *testing.T) {
-	gateway := func(routes int32, listener string) *gatewayv1.Gateway {
-		g := &gatewayv1.Gateway{ObjectMeta: metav1.ObjectMeta{ResourceVersion: fmt.Sprint(routes)}}
-		g.Status.Listeners = []gatewayv1.ListenerStatus{{AttachedRoutes: routes, Conditions: conditions(listener)}}
-		for i := range g.Status.Listeners[0].Conditions { // some gateways renew it with every write
-			g.Status.Listeners[0].Conditions[i].LastTransitionTime = metav1.Unix(int64(routes), 0)
-		}
-		trimGateway(g)
-		return g
+func (test reconcileCase) checkConditions(t *testing.T, all []metav1.Condition) {
+	ready := meta.FindStatusCondition(all, "Ready")
+	if ready == nil {
+		t.Fatalf("got conditions %v, want Ready among them", all)
 	}
-	for listener, want := range map[string]bool{"Accepted=True": false, "Accepted=False": true} {
-		enqueued := false
-		h := gatewayHandler{cache.ResourceEventHandlerFuncs{UpdateFunc: func(_, _ any) { enqueued = true }}}
-		if h.OnUpdate(gateway(1, "Accepted=True"), gateway(2, listener)); enqueued != want {
-			t.Errorf("%s: enqueued is %v", listener, enqueued)
-		}
+	if ready.Reason != test.wantReason {
+		t.Errorf("got reason %q, want %q", ready.Reason, test.wantReason)
+	}
+	if !strings.Contains(ready.Message, test.wantMessage) {
+		t.Errorf("got message %q, want it to contain %q", ready.Message, test.wantMessage)
+	}
+	if got, want := ready.Status == metav1.ConditionTrue, test.wantReason == "Accepted"; got != want {
+		t.Errorf("got Ready %t, want %t", got, want)
+	}
+	if got := meta.IsStatusConditionTrue(all, "Stalled"); got != test.wantStalled {
+		t.Errorf("got Stalled %t, want %t", got, test.wantStalled)
+	}
+}
+
+// describeHTTPRoute returns "kind/name/sectionName" of the parent, and the hostnames.
+func describeHTTPRoute(r *gatewayv1.HTTPRoute) string {
+	if r == nil {
+		return ""
+	}
+	parent := r.Spec.ParentRefs[0]
+	return fmt.Sprintf("%s/%s/%s %s", *parent.Kind, parent.Name, ptr.Deref(parent.SectionName, ""), r.Spec.Hostnames)
+}
+
+func (test reconcileCase) newRoute() *v1alpha1.ApplicationRoute {
+	route := &v1alpha1.ApplicationRoute{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web"},
+		Spec: spec{
+			Hostnames: []string{"a", "b"},
+			Backends:  []v1alpha1.Backend{{Service: "shop", Port: 8080}},
+			Gateway:   &v1alpha1.GatewayReference{Namespace: "gateways", Name: "public"},
+		},
+	}
+	if test.spec != nil {
+		test.spec(&route.Spec)
+	}
+	return route
+}
+
+func (test reconcileCase) cachedGateway() *gatewayv1.Gateway {
+	gateway := &gatewayv1.Gateway{ObjectMeta: metav1.ObjectMeta{Namespace: "gateways", Name: "public"}}
+	gateway.Spec.GatewayClassName = "example"
+	gateway.Status.Conditions = conditions(test.gateway)
+	gateway.Status.Listeners = []gatewayv1.ListenerStatus{{Name: "https", Conditions: conditions(test.listener)}}
+	trimGateway(gateway)
+	return gateway
+}
+
+func (test reconcileCase) cachedClass() *gatewayv1.GatewayClass {
+	class := &gatewayv1.GatewayClass{ObjectMeta: metav1.ObjectMeta{Name: "example"}}
+	if test.onlyFeature != "" {
+		class.Status.SupportedFeatures = []gatewayv1.SupportedFeature{{Name: test.onlyFeature}}
+	}
+	return class
+}
+
+func cachedService(t *testing.T) any {
+	t.Helper()
+	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "shop"}}
+	service.Spec.Ports = []corev1.ServicePort{{Port: 443}, {Port: 8080}}
+	ports, err := toServicePorts(service)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ports
+}
+
+var errDenied = apierrors.NewBadRequest("denied")
+
+// fakeGatewayClient responds to an apply with an object on which the gateway has already reported.
+type fakeGatewayClient struct {
+	gatewayfake.FakeGatewayV1
+	applied *gatewayv1.HTTPRoute
+}
+
+func (test reconcileCase) newGatewayClient(owner *v1alpha1.ApplicationRoute) *fakeGatewayClient {
+	client := &fakeGatewayClient{FakeGatewayV1: gatewayfake.FakeGatewayV1{Fake: &clienttesting.Fake{}}}
+	// The first reactor that matches responds.
+	client.AddReactor("patch", test.denied, func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, errDenied
+	})
+	client.AddReactor("patch", "listenersets", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, &gatewayv1.ListenerSet{Status: gatewayv1.ListenerSetStatus{Conditions: conditions(test.listenerSet)}}, nil
+	})
+	client.AddReactor("patch", "httproutes", func(action clienttesting.Action) (bool, runtime.Object, error) {
+		client.applied = &gatewayv1.HTTPRoute{}
+		err := json.Unmarshal(action.(clienttesting.PatchAction).GetPatch(), client.applied)
+		reported := conditions(cmp.Or(test.httpRoute, "Accepted=True"))
+		client.applied.Status.Parents = []gatewayv1.RouteParentStatus{{Conditions: reported}}
+		return true, client.applied, err
+	})
+	if test.servedHostname != "" {
+		client.AddReactor("get", "httproutes", func(clienttesting.Action) (bool, runtime.Object, error) {
+			existing := &gatewayv1.HTTPRoute{}
+			existing.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(owner, kind)}
+			existing.Spec.Hostnames = []gatewayv1.Hostname{test.servedHostname}
+			existing.Spec.ParentRefs = []gatewayv1.ParentReference{{Kind: new(gatewayv1.Kind("Gateway")), Name: "old"}}
+			return true, existing, nil
+		})
+	}
+	client.AddReactor("*", "*", func(action clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, apierrors.NewNotFound(action.GetResource().GroupResource(), owner.Name)
+	})
+	return client
+}
+
+// Each route that attaches changes the status of its Gateway, which must not enqueue all the others.
+func TestGatewayUpdateEnqueuesOnlyIfAConditionChanges(t *testing.T) {
+	newGateway := func(attachedRoutes int32, listenerCondition string) *gatewayv1.Gateway {
+		listener := gatewayv1.ListenerStatus{AttachedRoutes: attachedRoutes, Conditions: conditions(listenerCondition)}
+		// Some gateways renew the time with every write.
+		listener.Conditions[0].LastTransitionTime = metav1.Unix(int64(attachedRoutes), 0)
+		gateway := &gatewayv1.Gateway{ObjectMeta: metav1.ObjectMeta{ResourceVersion: fmt.Sprint(attachedRoutes)}}
+		gateway.Status.Listeners = []gatewayv1.ListenerStatus{listener}
+		trimGateway(gateway)
+		return gateway
+	}
+	for name, test := range map[string]struct {
+		after        *gatewayv1.Gateway
+		wantEnqueued bool
+	}{
+		"a route has attached":  {after: newGateway(2, "Accepted=True"), wantEnqueued: false},
+		"a listener has failed": {after: newGateway(2, "Accepted=False"), wantEnqueued: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			enqueued := false
+			handler := gatewayHandler{cache.ResourceEventHandlerFuncs{UpdateFunc: func(_, _ any) { enqueued = true }}}
+
+			handler.OnUpdate(newGateway(1, "Accepted=True"), test.after)
+
+			if enqueued != test.wantEnqueued {
+				t.Errorf("got enqueued %t, want %t", enqueued, test.wantEnqueued)
+			}
+		})
 	}
 }
