@@ -11,64 +11,81 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 )
 
-const webAppCRD = "../../manifests/crd/platform.tejo.dev_webapps.yaml"
-
 // Client-side apply stores the whole object in an annotation, and annotations are limited to 256 KiB.
 func TestWebAppCRDFitsClientSideApply(t *testing.T) {
-	data, err := os.ReadFile(webAppCRD)
-	if err == nil {
-		data, err = yaml.YAMLToJSON(data)
+	const maxBytes = 200 << 10
+	manifest, err := os.ReadFile("../../manifests/crd/platform.tejo.dev_webapps.yaml")
+	if err != nil {
+		t.Fatal(err)
 	}
-	if err != nil || len(data) > 200<<10 {
-		t.Errorf("%d bytes, %v", len(data), err)
+	data, err := yaml.YAMLToJSON(manifest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(data) > maxBytes {
+		t.Errorf("got %d bytes of JSON, want at most %d", len(data), maxBytes)
 	}
 }
 
 func TestWebAppTemplateSchema(t *testing.T) {
-	control := plane.ForTest(t)
-	if err := control.ApplyFile(t.Context(), webAppCRD); err != nil {
-		t.Fatal(err)
-	}
+	control := withCRDs(t)
+	namespace := control.Namespace(t)
 	client := versioned.NewForConfigOrDie(control.Config()).PlatformV1alpha1().RESTClient()
 	container := func(fields string) string {
 		return `template: {spec: {containers: [{name: a, image: a, ` + fields + `}]}}`
 	}
+	podLabels := func(labels string) string { return `template: {metadata: {labels: {` + labels + `}}}` }
 	cpu := func(value string) string { return container(`resources: {limits: {cpu: ` + value + `}}`) }
-	const http = `ports: [{name: http, containerPort: 80}]`
+	const (
+		httpPort = `ports: [{name: http, containerPort: 80}]`
+		admitted = ""
+	)
 
-	for _, test := range []struct{ spec, rejected string }{
-		{container(""), ""},
-		{`image: a, port: 80, ` + container(http), ""},
-		{`image: a, port: 80, template: {metadata: {labels: {a: b}}}`, ""},
-		{`image: a, port: 80, template: {spec: {containers: []}}`, ""},
-		{`replicas: 1`, "spec.image: Required"},
-		{`template: {spec: {containers: [{name: a}]}}`, "spec.image: Required"},
-		{`image: b, ` + container(""), "contradicts spec.template.spec.containers[0].image"},
-		{`port: 81, ` + container(http), "spec.port: Invalid"},
-		{`image: a, template: {metadata: {labels: {platform.tejo.dev/webapp: other}}}`, "spec.template.metadata.labels"},
-		{`image: a, ports: [{port: 80, targetPort: http}]`, ""},
-		{`image: a, ports: [{port: 80}, {port: 81}]`, "unique name"},
-		{`image: a, ports: [{port: 80, targetPort: 4294967296}]`, "spec.ports[0].targetPort"},
-		{container(`livenessProbe: {tcpSocket: {port: 4294967296}}`), "tcpSocket.port"},
-		{container(`env: [{name: A}, {name: A}]`), "Duplicate value"},
-		{cpu(`0.5`), ""},
-		{cpu(`2`), ""},
-		{cpu(`500m`), ""},
-		{cpu(`"1e999999999"`), "limits.cpu"},
-		{cpu(`"1e1.5"`), "limits.cpu"},
-		{cpu(`half`), "limits.cpu"},
-		{cpu(`true`), "limits.cpu"},
-		{cpu(`{}`), "limits.cpu"},
-		{cpu(`{a: b}`), "limits.cpu"},
-		{cpu(`[]`), "limits.cpu"},
-		{cpu(`[1]`), "limits.cpu"},
+	for name, test := range map[string]struct{ spec, wantRejection string }{
+		"only a template":               {container(""), admitted},
+		"image and port match it":       {`image: a, port: 80, ` + container(httpPort), admitted},
+		"template with only labels":     {`image: a, port: 80, ` + podLabels(`a: b`), admitted},
+		"template without containers":   {`image: a, port: 80, template: {spec: {containers: []}}`, admitted},
+		"neither image nor template":    {`replicas: 1`, "spec.image: Required"},
+		"container without an image":    {`template: {spec: {containers: [{name: a}]}}`, "spec.image: Required"},
+		"image contradicts it":          {`image: b, ` + container(""), "contradicts spec.template.spec.containers[0].image"},
+		"port contradicts it":           {`port: 81, ` + container(httpPort), "spec.port: Invalid"},
+		"label of another WebApp":       {`image: a, ` + podLabels(`platform.tejo.dev/webapp: other`), "spec.template.metadata.labels"},
+		"named targetPort":              {`image: a, ports: [{port: 80, targetPort: http}]`, admitted},
+		"two ports without names":       {`image: a, ports: [{port: 80}, {port: 81}]`, "unique name"},
+		"targetPort overflows":          {`image: a, ports: [{port: 80, targetPort: 4294967296}]`, "spec.ports[0].targetPort"},
+		"port of a probe overflows":     {container(`livenessProbe: {tcpSocket: {port: 4294967296}}`), "tcpSocket.port"},
+		"duplicate variable":            {container(`env: [{name: A}, {name: A}]`), "Duplicate value"},
+		"quantity as a fraction":        {cpu(`0.5`), admitted},
+		"quantity as an integer":        {cpu(`2`), admitted},
+		"quantity with a suffix":        {cpu(`500m`), admitted},
+		"quantity, huge exponent":       {cpu(`"1e999999999"`), "limits.cpu"},
+		"quantity, fractional exponent": {cpu(`"1e1.5"`), "limits.cpu"},
+		"quantity as a word":            {cpu(`half`), "limits.cpu"},
+		"quantity as a bool":            {cpu(`true`), "limits.cpu"},
+		"quantity as an empty map":      {cpu(`{}`), "limits.cpu"},
+		"quantity as a map":             {cpu(`{a: b}`), "limits.cpu"},
+		"quantity as an empty list":     {cpu(`[]`), "limits.cpu"},
+		"quantity as a list":            {cpu(`[1]`), "limits.cpu"},
 	} {
-		body := "apiVersion: platform.tejo.dev/v1alpha1\nkind: WebApp\nmetadata: {name: web}\nspec: {" + test.spec + "}"
-		var app platform.WebApp
-		err := client.Post().Namespace("default").Resource("webapps").Param("dryRun", "All").
-			SetHeader("Content-Type", "application/yaml").Body([]byte(body)).Do(t.Context()).Into(&app)
-		if (err == nil) != (test.rejected == "") || err != nil && !strings.Contains(err.Error(), test.rejected) {
-			t.Errorf("%s: got %v, want %q", test.spec, err, test.rejected)
-		}
+		t.Run(name, func(t *testing.T) {
+			body := "apiVersion: platform.tejo.dev/v1alpha1\nkind: WebApp\nmetadata: {name: web}\nspec: {" + test.spec + "}"
+
+			err := client.Post().
+				Namespace(namespace).
+				Resource("webapps").
+				Param("dryRun", "All").
+				SetHeader("Content-Type", "application/yaml").
+				Body([]byte(body)).
+				Do(t.Context()).
+				Into(&platform.WebApp{})
+
+			switch {
+			case test.wantRejection == admitted && err != nil:
+				t.Errorf("got error %v, want the WebApp admitted and decoded", err)
+			case test.wantRejection != admitted && (err == nil || !strings.Contains(err.Error(), test.wantRejection)):
+				t.Errorf("got error %v, want a rejection with %q", err, test.wantRejection)
+			}
+		})
 	}
 }
