@@ -81,7 +81,7 @@ func Start(ctx context.Context, config Config) (*ControlPlane, error) {
 			return c, nil
 		}
 		c.Stop()
-		// Another process may take a port between FreePort and its use.
+		// A program that does not use FreePort may have taken a port.
 		if !errors.Is(err, errPortTaken) {
 			return nil, fmt.Errorf("controlplane: %w", err)
 		}

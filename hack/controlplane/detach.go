@@ -36,7 +36,7 @@ func Down(dir string) error {
 
 // detached lists the ids of the processes that are named after dir.
 func detached(dir string) ([]int, error) {
-	out, err := exec.Command("ps", "-axww", "-o", "pid=,args=").Output()
+	out, err := exec.Command("ps", "-axww", "-o", "pid=", "-o", "args=").Output()
 	if err != nil {
 		return nil, err
 	}

@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -79,7 +76,10 @@ func (p *process) run() error {
 	cmd.Env = []string{"HOME=" + p.dir, "PATH=" + os.Getenv("PATH")}
 	cmd.Stdout = log
 	cmd.Stderr = log
-	cmd.SysProcAttr = processAttributes(p.detach)
+	cmd.SysProcAttr = ChildAttributes()
+	if p.detach {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -132,20 +132,4 @@ func (p *process) logEnd() string {
 		return err.Error()
 	}
 	return string(log[max(0, len(log)-2500):])
-}
-
-// FreePort returns a free port. It is below those that outgoing connections get:
-// one of them could take it while its server is stopped.
-func FreePort() (string, error) {
-	for {
-		port := strconv.Itoa(15000 + rand.IntN(17000))
-		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", port))
-		if errors.Is(err, syscall.EADDRINUSE) {
-			continue
-		}
-		if err != nil {
-			return "", fmt.Errorf("find a free port: %w", err)
-		}
-		return port, l.Close()
-	}
 }

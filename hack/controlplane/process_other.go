@@ -4,7 +4,8 @@ package controlplane
 
 import "syscall"
 
-// processAttributes keep the terminal's Ctrl-C from a process.
-func processAttributes(detach bool) *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Setsid: detach, Setpgid: !detach}
+// ChildAttributes are for a child process that its parent stops: they keep the terminal's Ctrl-C from it. It outlives
+// a parent that is killed.
+func ChildAttributes() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setpgid: true}
 }

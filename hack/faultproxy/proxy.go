@@ -21,6 +21,8 @@ import (
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/cert"
+
+	"github.com/steadwatch/steadwatch/hack/controlplane"
 )
 
 // Rule does something to all requests whose URL contains a text.
@@ -60,7 +62,11 @@ func Start(config *rest.Config) (*Proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Proxy{address: "127.0.0.1:0", watches: map[*watch]bool{}, frozen: map[any]bool{}}
+	port, err := controlplane.FreePort() // which stays free between Close and Up
+	if err != nil {
+		return nil, err
+	}
+	p := &Proxy{address: "127.0.0.1:" + port, watches: map[*watch]bool{}, frozen: map[any]bool{}}
 	p.forward = httputil.ReverseProxy{
 		Transport:      transport,
 		Rewrite:        func(r *httputil.ProxyRequest) { r.SetURL(target) },
@@ -89,8 +95,7 @@ func (p *Proxy) Up() error {
 	if err != nil {
 		return err
 	}
-	p.address = l.Addr().String()
-	p.server = &http.Server{
+	server := &http.Server{
 		Handler:   http.HandlerFunc(p.serve),
 		TLSConfig: &tls.Config{Certificates: []tls.Certificate{p.certificate}},
 		ErrorLog:  p.forward.ErrorLog,
@@ -98,7 +103,8 @@ func (p *Proxy) Up() error {
 			return context.WithValue(ctx, connection{}, c)
 		},
 	}
-	go p.server.ServeTLS(l, "", "")
+	p.server = server
+	go func() { _ = server.ServeTLS(l, "", "") }() // it ends with Close
 	return nil
 }
 

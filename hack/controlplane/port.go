@@ -1,0 +1,52 @@
+package controlplane
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"sync"
+	"syscall"
+)
+
+// reservations keeps the sockets of reserve open until this process ends.
+var reservations struct {
+	sync.Mutex
+	sockets []net.PacketConn
+}
+
+// FreePort returns a free TCP port of 127.0.0.1, which stays free until its server starts and while that is stopped:
+// no other call returns it while this process runs, not even in another process, and it is below the ports that
+// outgoing connections get.
+func FreePort() (string, error) {
+	for {
+		port := strconv.Itoa(15000 + rand.IntN(17000))
+		err := reserve(net.JoinHostPort("127.0.0.1", port))
+		if errors.Is(err, syscall.EADDRINUSE) {
+			continue
+		}
+		if err != nil {
+			return "", fmt.Errorf("find a free port: %w", err)
+		}
+		return port, nil
+	}
+}
+
+// reserve checks that a TCP address is free. The UDP port of the same number is its lock, which the test processes of
+// a machine share and the kernel releases.
+func reserve(address string) error {
+	lock, err := net.ListenPacket("udp", address)
+	if err != nil {
+		return err
+	}
+	reservations.Lock()
+	defer reservations.Unlock()
+	reservations.sockets = append(reservations.sockets, lock)
+
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	return listener.Close()
+}
