@@ -70,6 +70,7 @@ func (c *ControlPlane) startAPIServer(ctx context.Context) error {
 		"--etcd-servers=" + c.etcdURL,
 		"--service-cluster-ip-range=10.96.0.0/16", // room for more than the default's 254 Services
 		"--bind-address=127.0.0.1",
+		"--advertise-address=127.0.0.1", // otherwise it needs a default route
 		"--secure-port=" + address.Port(),
 		"--tls-cert-file=" + c.file("apiserver.crt"),
 		"--tls-private-key-file=" + c.file("apiserver.key"),
@@ -78,7 +79,7 @@ func (c *ControlPlane) startAPIServer(ctx context.Context) error {
 		"--service-account-issuer=https://kubernetes.default.svc",
 		"--service-account-signing-key-file=" + c.file("service-accounts.key"),
 		"--service-account-key-file=" + c.file("service-accounts.key"),
-		// It would want to publish an address that is not on loopback.
+		// Endpoints cannot have a loopback address.
 		"--endpoint-reconciler-type=none",
 		// It refuses Pods until a controller has made their service account.
 		"--disable-admission-plugins=ServiceAccount",
