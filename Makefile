@@ -4,7 +4,7 @@ VERSION ?=
 PLATFORMS ?= linux/amd64 linux/arm64
 OVERLAYS ?= manifests
 RELEASE = bin/release -image="$(IMAGE)" -version="$(VERSION)" -platforms="$(PLATFORMS)"
-CONTROLPLANE = go run ./hack/controlplane/cmd/controlplane
+CONTROLPLANE = hack/goenv.sh go run ./hack/controlplane/cmd/controlplane
 
 .PHONY: help
 help: ## list the targets
@@ -16,18 +16,22 @@ build: ## compile bin/controller and bin/kubectl-steadwatch
 
 .PHONY: demo
 demo: ## a rollout and two faults, beside client-go, on a local control plane; Ctrl-C cleans up
-	hack/controlplane/build.sh -ldflags=-w -o bin/ ./cmd/controller ./hack/demo && bin/demo
+	hack/goenv.sh go build -ldflags=-w -o bin/ ./cmd/controller ./hack/demo && bin/demo
 
 .PHONY: test
-test: ## the tests, on a real API server
-	hack/test.sh
+test: ## the tests, on a real API server; ARGS are flags for go test
+	hack/goenv.sh hack/test.sh $(ARGS)
+
+.PHONY: test-race
+test-race: ## the same with the race detector, which compiles everything again and needs a C compiler
+	hack/test.sh -race $(ARGS)
 
 # The tests in files with the build tag "long", separated by |.
 LONG_TESTS = $(shell git grep -l '^//go:build long' | xargs sed -n 's/^func \(Test[A-Za-z]*\).*/\1/p' | paste -sd '|' -)
 
 .PHONY: test-long
-test-long: ## the tests that take minutes: every fault, shards, Helm, a gateway, a reproducible release
-	hack/test.sh -tags long -timeout 90m -run '^($(LONG_TESTS))$$'
+test-long: ## the tests that take minutes: every fault, shards, Helm, a gateway, the image, a reproducible release
+	hack/goenv.sh hack/test.sh -tags long -timeout 90m -run '^($(LONG_TESTS))$$' $(ARGS)
 
 .PHONY: compare
 compare: build ## benchmarks beside client-go and controller-runtime; ARGS=-h lists the flags
@@ -42,11 +46,11 @@ fuzz: ## fuzz the informer's list and watch decoders, each for FUZZTIME (7m)
 
 .PHONY: verify
 verify: ## format, vet, staticcheck, imports, generated files, manifests
-	hack/verify.sh
+	hack/goenv.sh hack/verify.sh $(CHECKS)
 
 .PHONY: generate
 generate: ## deepcopy, clientset, apply configurations, CRDs
-	hack/update-codegen.sh
+	hack/goenv.sh hack/update-codegen.sh
 
 .PHONY: queue-plot
 queue-plot: ## draw docs/queue.png: recovery after an outage, beside client-go

@@ -2,6 +2,8 @@ package controlplane_test
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -21,11 +22,17 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 )
 
 var plane controlplane.Shared
 
-func TestMain(m *testing.M) { os.Exit(plane.Main(m)) }
+func TestMain(m *testing.M) {
+	if dir := os.Getenv(childDirVariable); dir != "" {
+		startAndDie(dir)
+	}
+	os.Exit(plane.Main(m))
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -72,9 +79,12 @@ func TestWritePastTheAPIServer(t *testing.T) {
 func write(t *testing.T, objects typedcorev1.ConfigMapInterface, name string) {
 	t.Helper()
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
-	controlplane.Eventually(t, time.Minute, "writes succeed", func() (bool, string) {
+	poll.Eventually(t, "a successful write", func() error {
 		_, err := objects.Create(t.Context(), object, metav1.CreateOptions{})
-		return err == nil || apierrors.IsAlreadyExists(err), fmt.Sprint(err)
+		if apierrors.IsAlreadyExists(err) { // an earlier attempt lost only its response
+			return nil
+		}
+		return err
 	})
 }
 
@@ -94,7 +104,7 @@ func TestRestore(t *testing.T) {
 }
 
 func TestStartTellsWhyAProcessEnded(t *testing.T) {
-	plane.ForTest(t) // skips without binaries
+	controlplane.Binary(t, "kube-apiserver") // skips without it
 	_, err := controlplane.Start(t.Context(), controlplane.Config{ExtraAPIServerArgs: []string{"--no-such-flag"}})
 	if err == nil || !strings.Contains(err.Error(), "unknown flag: --no-such-flag") {
 		t.Errorf("got %v, want the API server's own words", err)
@@ -115,50 +125,71 @@ func TestFull(t *testing.T) {
 	cp := controlplane.ForTest(t, controlplane.Config{Full: true})
 	must(t, cp.Apply(t.Context(), []byte(deployment)))
 	deployments := kubernetes.NewForConfigOrDie(cp.Config()).AppsV1().Deployments("default")
-	controlplane.Eventually(t, time.Minute, "the Deployment is available", func() (bool, string) {
+	poll.Eventually(t, "the Deployment to be available", func() error {
 		d, err := deployments.Get(t.Context(), "web", metav1.GetOptions{})
-		return err == nil && d.Status.AvailableReplicas == 1, fmt.Sprint(d.Status, err)
+		if err != nil {
+			return err
+		}
+		if d.Status.AvailableReplicas != 1 {
+			return fmt.Errorf("got the status %+v, want 1 available replica", d.Status)
+		}
+		return nil
 	})
 }
 
-const childDir = "STEADWATCH_TEST_CHILD_DIR"
+const childDirVariable = "STEADWATCH_TEST_CHILD_DIR"
 
-// TestChild is what TestEnd runs in a process of its own.
-func TestChild(t *testing.T) {
-	dir := os.Getenv(childDir)
-	if dir == "" {
-		t.Skip("TestEnd runs it")
+// startAndDie is the child process of startInKilledProcess.
+func startAndDie(dir string) {
+	config := controlplane.Config{Dir: dir, Detach: filepath.Base(dir) == "detached"}
+	if _, err := controlplane.Start(context.Background(), config); err != nil {
+		panic(err)
 	}
-	_, err := controlplane.Start(t.Context(), controlplane.Config{Dir: dir, Detach: filepath.Base(dir) == "detached"})
-	must(t, err)
-	must(t, syscall.Kill(os.Getpid(), syscall.SIGKILL))
+	if err := syscall.Kill(os.Getpid(), syscall.SIGKILL); err != nil {
+		panic(err)
+	}
+	select {} // the signal is asynchronous
 }
 
-// A control plane ends when the process that started it is killed. A detached one
-// goes on until Down.
-func TestEnd(t *testing.T) {
-	plane.ForTest(t) // skips without binaries
-	for _, name := range []string{"attached", "detached"} {
-		t.Run(name, func(t *testing.T) {
-			if name == "attached" && runtime.GOOS != "linux" {
-				t.Skip("only Linux does that")
-			}
-			dir := filepath.Join(t.TempDir(), name)
-			child := exec.Command(os.Args[0], "-test.run=^TestChild$")
-			child.Env = append(os.Environ(), childDir+"="+dir)
-			if out, err := child.CombinedOutput(); !strings.Contains(fmt.Sprint(err), "killed") {
-				t.Fatalf("the child ended with %v:\n%s", err, out)
-			}
-			config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(dir, "kubeconfig"))
-			must(t, err)
-			if name == "detached" {
-				write(t, configMaps(config, "default"), "a")
-				must(t, controlplane.Down(dir))
-			}
-			controlplane.Eventually(t, time.Minute, "nobody answers", func() (bool, string) {
-				_, err := configMaps(config, "default").List(t.Context(), metav1.ListOptions{})
-				return err != nil, "it is up"
-			})
-		})
+// startInKilledProcess returns a client of a control plane whose parent process was killed. The control plane is
+// detached if the name of dir is "detached".
+func startInKilledProcess(t *testing.T, dir string) typedcorev1.ConfigMapInterface {
+	t.Helper()
+	controlplane.Binary(t, "kube-apiserver") // skips without it
+	t.Cleanup(func() { must(t, controlplane.Down(dir)) })
+	child := exec.Command(os.Args[0])
+	child.Env = append(os.Environ(), childDirVariable+"="+dir)
+	if out, err := child.CombinedOutput(); !strings.Contains(fmt.Sprint(err), "killed") {
+		t.Fatalf("the child process ended with %v, want it killed:\n%s", err, out)
 	}
+	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(dir, "kubeconfig"))
+	must(t, err)
+	return configMaps(config, "default")
+}
+
+func waitUntilDown(t *testing.T, objects typedcorev1.ConfigMapInterface) {
+	t.Helper()
+	poll.Eventually(t, "the API server to end", func() error {
+		if _, err := objects.List(t.Context(), metav1.ListOptions{}); err == nil {
+			return errors.New("got a response, want none")
+		}
+		return nil
+	})
+}
+
+func TestEndsWithItsParent(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs Linux, for its parent-death signal")
+	}
+	t.Parallel()
+	waitUntilDown(t, startInKilledProcess(t, filepath.Join(t.TempDir(), "attached")))
+}
+
+func TestDetachedRunsUntilDown(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "detached")
+	objects := startInKilledProcess(t, dir)
+	write(t, objects, "a")
+	must(t, controlplane.Down(dir))
+	waitUntilDown(t, objects)
 }

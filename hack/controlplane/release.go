@@ -29,8 +29,10 @@ var mainPackages = map[string]string{
 	"kwok":                    "sigs.k8s.io/kwok/cmd/kwok",
 }
 
-func isKubernetes(name string) bool {
-	return strings.HasPrefix(mainPackages[name], "k8s.io/kubernetes/")
+// isPublished reports whether Kubernetes has an official build of a program. Its servers exist only for Linux.
+func isPublished(name string) bool {
+	isServer := strings.HasPrefix(name, "kube-")
+	return name == "kubectl" || (isServer && runtime.GOOS == "linux")
 }
 
 // release is the version of the control plane that binaries/go.mod names.
@@ -39,6 +41,7 @@ type release struct {
 	version string // of Kubernetes
 	server  string // has the official programs of Kubernetes
 	cache   string // the folder for the programs
+	client  *http.Client
 }
 
 var kubernetesVersion = regexp.MustCompile(`k8s\.io/kubernetes (v\S+)`)
@@ -67,6 +70,7 @@ func pinnedRelease() (release, error) {
 		version: version,
 		server:  server,
 		cache:   filepath.Join(cache, "steadwatch", "controlplane", name),
+		client:  http.DefaultClient,
 	}, nil
 }
 
@@ -91,15 +95,15 @@ func (r release) missing(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), has)
 }
 
-// download gets the official programs of Kubernetes, which are for Linux.
+// download gets those of the programs that Kubernetes publishes.
 func (r release) download(ctx context.Context, names []string, out io.Writer) error {
 	folder := fmt.Sprintf("%s/%s/bin/%s/%s/", r.server, r.version, runtime.GOOS, runtime.GOARCH)
 	sums := map[string]string{}
 	for _, name := range names {
-		if !isKubernetes(name) {
+		if !isPublished(name) {
 			continue
 		}
-		sum, err := checksum(ctx, folder+name+".sha256")
+		sum, err := r.checksum(ctx, folder+name+".sha256")
 		if err != nil {
 			return err
 		}
@@ -108,11 +112,11 @@ func (r release) download(ctx context.Context, names []string, out io.Writer) er
 	if len(sums) == 0 {
 		return nil
 	}
-	fmt.Fprintf(out, "downloading Kubernetes %s from %s, once: about a minute\n", r.version, r.server)
+	fmt.Fprintf(out, "downloading Kubernetes %s from %s, once\n", r.version, r.server)
 	for name, want := range sums {
 		err := r.install(name, func(file *os.File) error {
 			hash := sha256.New()
-			if err := fetch(ctx, folder+name, io.MultiWriter(file, hash)); err != nil {
+			if err := r.fetch(ctx, folder+name, io.MultiWriter(file, hash)); err != nil {
 				return err
 			}
 			if got := hex.EncodeToString(hash.Sum(nil)); got != want {
@@ -128,20 +132,20 @@ func (r release) download(ctx context.Context, names []string, out io.Writer) er
 }
 
 // checksum gives up after a few seconds, because the server may be out of reach.
-func checksum(ctx context.Context, url string) (string, error) {
+func (r release) checksum(ctx context.Context, url string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	var sum strings.Builder
-	err := fetch(ctx, url, &sum)
+	err := r.fetch(ctx, url, &sum)
 	return strings.TrimSpace(sum.String()), err
 }
 
-func fetch(ctx context.Context, url string, to io.Writer) error {
+func (r release) fetch(ctx context.Context, url string, to io.Writer) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := r.client.Do(request)
 	if err != nil {
 		return err
 	}
@@ -153,20 +157,16 @@ func fetch(ctx context.Context, url string, to io.Writer) error {
 	return err
 }
 
-// compile builds programs with build.sh.
+// compile builds programs from their source.
 func (r release) compile(ctx context.Context, names []string, out io.Writer) error {
 	if len(names) == 0 {
 		return nil
 	}
-	duration := "a minute or two"
-	if slices.ContainsFunc(names, isKubernetes) {
-		duration = "about 7 minutes on 2 cores"
-	}
-	fmt.Fprintf(out, "compiling %s, once: %s\n", strings.Join(names, ", "), duration)
+	fmt.Fprintf(out, "compiling %s, once: up to 6 minutes on 2 cores\n", strings.Join(names, ", "))
 	linkerFlags := "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=" + r.version
 	for _, name := range names {
 		err := r.install(name, func(file *os.File) error {
-			cmd := exec.CommandContext(ctx, "../build.sh", "-o", file.Name(), linkerFlags, mainPackages[name])
+			cmd := exec.CommandContext(ctx, "../../goenv.sh", "go", "build", "-o", file.Name(), linkerFlags, mainPackages[name])
 			cmd.Dir = r.module
 			cmd.Env = append(os.Environ(), "GOWORK=off")
 			// It removes its temporary files when it is interrupted.

@@ -10,40 +10,47 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 func TestDownload(t *testing.T) {
 	const program = "a program"
-	for name, test := range map[string]struct{ checksum, err string }{
-		"official":       {fmt.Sprintf("%x\n", sha256.Sum256([]byte(program))), ""},
-		"wrong checksum": {"0123", "has the checksum"},
-		"no answer":      {"", "deadline exceeded"},
+	for name, test := range map[string]struct{ checksum, wantFile, wantError string }{
+		"official":       {checksum: fmt.Sprintf("%x\n", sha256.Sum256([]byte(program))), wantFile: program},
+		"wrong checksum": {checksum: "0123", wantError: "has the checksum"},
+		"no response":    {wantError: "deadline exceeded"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				switch {
-				case test.checksum == "":
-					<-r.Context().Done()
-				case strings.HasSuffix(r.URL.Path, "/kube-apiserver.sha256"):
-					fmt.Fprint(w, test.checksum)
-				default:
-					fmt.Fprint(w, program)
+			synctest.Test(t, func(t *testing.T) {
+				server := roundTripper(func(r *http.Request) (*http.Response, error) {
+					response := httptest.NewRecorder()
+					switch {
+					case test.checksum == "":
+						<-r.Context().Done()
+						return nil, r.Context().Err()
+					case strings.HasSuffix(r.URL.Path, "/kubectl.sha256"):
+						fmt.Fprint(response, test.checksum)
+					default:
+						fmt.Fprint(response, program)
+					}
+					return response.Result(), nil
+				})
+				r := release{version: "v1.2.3", server: "https://example.com", client: &http.Client{Transport: server}, cache: t.TempDir()}
+				err := r.download(t.Context(), []string{"etcd", "kubectl"}, t.Output())
+				if (err == nil) != (test.wantError == "") || !strings.Contains(fmt.Sprint(err), test.wantError) {
+					t.Errorf("got the error %v, want one with %q", err, test.wantError)
 				}
-			}))
-			defer server.Close()
-			r := release{version: "v1.2.3", server: server.URL, cache: t.TempDir()}
-			err := r.download(t.Context(), []string{"etcd", "kube-apiserver"}, t.Output())
-			got, _ := os.ReadFile(filepath.Join(r.cache, "kube-apiserver"))
-			if test.err == "" && (err != nil || string(got) != program) {
-				t.Errorf("got %q, %v", got, err)
-			}
-			if test.err != "" && (err == nil || !strings.Contains(err.Error(), test.err) || got != nil) {
-				t.Errorf("got %q, %v, want nothing and an error with %q", got, err, test.err)
-			}
+				if got, _ := os.ReadFile(filepath.Join(r.cache, "kubectl")); string(got) != test.wantFile {
+					t.Errorf("got %q in the cache, want %q", got, test.wantFile)
+				}
+			})
 		})
 	}
 }
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 func TestWithoutBinaries(t *testing.T) {
 	t.Setenv("KUBEBUILDER_ASSETS", "")
