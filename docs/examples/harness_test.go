@@ -13,23 +13,20 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 	"github.com/steadwatch/steadwatch/hack/faultproxy"
+	"github.com/steadwatch/steadwatch/hack/poll"
 )
-
-// timeout only bounds a test that fails.
-const timeout = 2 * time.Minute
 
 var plane = controlplane.Shared{Config: controlplane.Config{
 	ExtraAPIServerArgs: []string{"--enable-admission-plugins=OwnerReferencesPermissionEnforcement"},
 }}
 
-// TestMain lets the test binary stand in for the program, which saves a build and puts it under the race detector.
+// TestMain lets the test binary stand in for the program, which saves a build and lets the race detector see it.
 func TestMain(m *testing.M) {
 	if os.Getenv("RUN_PLATFORM") == "" {
 		os.Exit(plane.Main(m))
@@ -93,10 +90,12 @@ func (c *cluster) waitFor(path, pattern string) {
 // waitForMatch returns the match of pattern and those of its groups.
 func waitForMatch(t *testing.T, pattern string, get func() []byte) (match []string) {
 	t.Helper()
-	controlplane.Eventually(t, timeout, "the response matches "+pattern, func() (bool, string) {
+	poll.Eventually(t, "a matching response", func() error {
 		body := string(get())
-		match = regexp.MustCompile(pattern).FindStringSubmatch(body)
-		return match != nil, body
+		if match = regexp.MustCompile(pattern).FindStringSubmatch(body); match == nil {
+			return fmt.Errorf("got %s, want a match of %s", body, pattern)
+		}
+		return nil
 	})
 	return match
 }
@@ -164,8 +163,10 @@ func (p *process) metric(prefix string) float64 {
 
 func (p *process) waitForMetricAbove(prefix string, limit float64) {
 	p.t.Helper()
-	controlplane.Eventually(p.t, timeout, fmt.Sprint(prefix, " > ", limit), func() (bool, string) {
-		value := p.metric(prefix)
-		return value > limit, fmt.Sprint(value)
+	poll.Eventually(p.t, prefix, func() error {
+		if value := p.metric(prefix); value <= limit {
+			return fmt.Errorf("got %v, want more than %v", value, limit)
+		}
+		return nil
 	})
 }

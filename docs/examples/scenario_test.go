@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 	"github.com/steadwatch/steadwatch/hack/faultproxy"
+	"github.com/steadwatch/steadwatch/hack/poll"
 )
 
 const (
@@ -77,10 +79,10 @@ func TestLateWatchCausesNoSecondJob(t *testing.T) {
 	jobs, err := c.kube.BatchV1().Jobs(c.namespace).List(t.Context(), metav1.ListOptions{})
 	must(t, err)
 	if len(jobs.Items) != 1 {
-		t.Errorf("%d Jobs for one slot, want 1", len(jobs.Items))
+		t.Errorf("got %d Jobs for one slot, want 1", len(jobs.Items))
 	}
-	if p.metric(`steadwatch_informer_objects{resource="jobs.batch"`) != 0 {
-		t.Error("the watch was not frozen")
+	if cached := p.metric(`steadwatch_informer_objects{resource="jobs.batch"`); cached != 0 {
+		t.Errorf("got %v Jobs in the cache, want none behind a frozen watch", cached)
 	}
 }
 
@@ -90,7 +92,7 @@ func TestOldJobsAreDeleted(t *testing.T) {
 	c.apply("CronJob", "{namespace: NS, name: tick}", "{every: 1s, history: 1}")
 	c.waitFor(jobPath, `"name":"tick-.*"name":"tick-`)
 	c.apply("CronJob", "{namespace: NS, name: tick}", "{every: 100000h, history: 1}")
-	controlplane.Eventually(t, timeout, "one finished Job is left", func() (bool, string) {
+	poll.Eventually(t, "the deletion of old Jobs", func() error {
 		jobs, err := c.kube.BatchV1().Jobs(c.namespace).List(t.Context(), metav1.ListOptions{})
 		must(t, err)
 		for _, job := range jobs.Items {
@@ -98,7 +100,10 @@ func TestOldJobsAreDeleted(t *testing.T) {
 				c.patch(jobPath+job.Name+"/status", `{"status": {"succeeded": 1}}`)
 			}
 		}
-		return len(jobs.Items) == 1, fmt.Sprint(len(jobs.Items), " Jobs")
+		if len(jobs.Items) != 1 {
+			return fmt.Errorf("got %d Jobs, want 1", len(jobs.Items))
+		}
+		return nil
 	})
 }
 
@@ -110,7 +115,7 @@ func TestTerminalErrorIsExplainedAndNotRetried(t *testing.T) {
 	p.waitFor(p.debug+c.expand("/debug/explain?kind=cronjob&key=NS/report"), `(?s)^blocked: .*"often".*terminal`)
 	p.waitForMetricAbove(cronJobReconciles, 0)
 	if retries := p.metric(`workqueue_retries_total{name="cronjob"}`); retries != 0 {
-		t.Errorf("%v retries were scheduled, want none", retries)
+		t.Errorf("got %v retries, want none", retries)
 	}
 
 	c.apply("CronJob", "{namespace: NS, name: report}", "{every: 100000h}")
@@ -144,8 +149,8 @@ func TestClusterScopedOwner(t *testing.T) {
 	c.waitFor(tenantPath+"acme", "kubectl patch tenants.example.com acme.*Undecodable")
 	c.delete(tenantPath + "acme")
 	c.waitFor(tenantPath+"acme", notFound)
-	if closeAttempts.Load() < 2 {
-		t.Error("the account has leaked")
+	if attempts := closeAttempts.Load(); attempts < 2 {
+		t.Errorf("got %d attempts to close the account, want a second one after the failure", attempts)
 	}
 }
 
@@ -160,8 +165,10 @@ func TestStandbyTakesOver(t *testing.T) {
 
 	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: web, replicas: 1}")
 	leader.waitForMetricAbove(`steadwatch_reconcile_duration_seconds_count{controller="foo",result="success"}`, 0)
-	if standby.metric(isLeader) != 0 || standby.metric(`workqueue_adds_total{name="foo"}`) != 0 {
-		t.Error("the standby is active")
+	for _, metric := range []string{isLeader, `workqueue_adds_total{name="foo"}`} {
+		if got := standby.metric(metric); got != 0 {
+			t.Errorf("%s of the standby: got %v, want 0", metric, got)
+		}
 	}
 
 	must(t, leader.Signal(syscall.SIGTERM))
@@ -182,7 +189,12 @@ func TestSIGTERMFinishesReconcilesAndReleasesTheLease(t *testing.T) {
 		}
 	}))
 	c.apply("Tenant", "{name: slow}", "{namespaces: [], pods: 5}")
-	controlplane.Eventually(t, timeout, "a reconcile calls billing", func() (bool, string) { return called.Load(), "idle" })
+	poll.Eventually(t, "a reconcile to call billing", func() error {
+		if !called.Load() {
+			return errors.New("got no request, want one")
+		}
+		return nil
+	})
 
 	must(t, p.Signal(syscall.SIGTERM))
 	p.waitFor(p.health+"/readyz", "shutdown")

@@ -2,13 +2,15 @@ package main
 
 import (
 	"flag"
+	"fmt"
+	"slices"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
 
@@ -40,17 +42,27 @@ func TestCordon(t *testing.T) {
 		}
 	})
 
-	for _, what := range []string{"only the labeled Node is cordoned", "an uncordon is reverted"} {
+	for _, what := range []string{"the cordon", "the revert of an uncordon"} {
 		if err := cp.Apply(ctx, []byte(nodes)); err != nil {
 			t.Fatal(err)
 		}
-		controlplane.Eventually(t, time.Minute, what, func() (bool, string) {
+		poll.Eventually(t, what, func() error {
 			list, err := kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{FieldSelector: "spec.unschedulable=true"})
-			return err == nil && len(list.Items) == 1 && list.Items[0].Name == "labeled", list.String()
+			if err != nil {
+				return err
+			}
+			var cordoned []string
+			for _, node := range list.Items {
+				cordoned = append(cordoned, node.Name)
+			}
+			if want := []string{"labeled"}; !slices.Equal(cordoned, want) {
+				return fmt.Errorf("got the cordoned Nodes %q, want %q", cordoned, want)
+			}
+			return nil
 		})
 	}
 	leases, err := kube.CoordinationV1().Leases("default").List(ctx, metav1.ListOptions{})
 	if err != nil || len(leases.Items) > 0 {
-		t.Errorf("Leases: %v, %v; want none", leases, err)
+		t.Errorf("got the Leases %v and error %v, want neither", leases, err)
 	}
 }

@@ -7,13 +7,13 @@ import (
 	"regexp"
 	"sync"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
 	"example.com/platform/generated/clientset/versioned"
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 )
 
 // CheckOutput starts run on an API server that holds an undecodable Foo, so that client-go's informer would never sync.
@@ -63,9 +63,12 @@ func (o *output) printf(format string, args ...any) {
 
 func (o *output) waitFor(t *testing.T, pattern string) {
 	t.Helper()
-	controlplane.Eventually(t, time.Minute, "the output matches "+pattern, func() (bool, string) {
+	poll.Eventually(t, "a line of output", func() error {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		return regexp.MustCompile(pattern).MatchString(o.text), o.text
+		if !regexp.MustCompile(pattern).MatchString(o.text) {
+			return fmt.Errorf("got %q, want a match of %q", o.text, pattern)
+		}
+		return nil
 	})
 }
