@@ -5,7 +5,6 @@ package operator
 import (
 	"net/http"
 	"testing"
-	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
@@ -13,38 +12,36 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// A watch that stands still, over a connection that answers pings. client-go waits for ever.
-func TestFrozen(t *testing.T) {
-	t.Parallel()
-	create(t, "frozen", map[string]string{"early": "1s"})
-	proxy, err := faultproxy.Start(admin)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer proxy.Close()
-	options := cache.Options{DefaultNamespaces: map[string]cache.Config{"frozen": {}}}
-	apart, guarded := proxy.Config(), proxy.Config()
-	apart.Proxy = http.ProxyFromEnvironment // client-go shares connections otherwise
-	guarded.Wrap(informer.WatchIdleTimeout)
-	plain, wrapped := start(t, apart, options), start(t, guarded, options)
+// A watch goes silent on a connection that still responds to pings. Plain controller-runtime never notices.
+func TestSilentWatchIsReopened(t *testing.T) {
+	f := newFixture(t)
+	f.createRoute("early", "1s")
+	proxy, err := faultproxy.Start(f.config)
+	must(t, err)
+	t.Cleanup(proxy.Close)
+
+	options := cache.Options{DefaultNamespaces: map[string]cache.Config{f.namespace: {}}}
+	ownConnection, withIdleTimeout := proxy.Config(), proxy.Config()
+	ownConnection.Proxy = http.ProxyFromEnvironment // client-go shares connections otherwise
+	withIdleTimeout.Wrap(informer.WatchIdleTimeout)
+	plain := startOperator(t, ownConnection, options)
+	wrapped := startOperator(t, withIdleTimeout, options)
 	options.NewInformer = informer.NewInformerFunc(proxy.Config(), informer.Options{})
-	ours := start(t, proxy.Config(), options)
-	for _, o := range []*operator{plain, wrapped, ours} {
-		if !within(10*time.Second, func() bool { return o.saw("early") == "1s" }) {
-			t.Fatal("not reconciled")
+	ours := startOperator(t, proxy.Config(), options)
+
+	// Only an open watch can deliver a change that follows the list.
+	for _, timeout := range []string{"1s", "2s"} {
+		f.setTimeout("early", timeout)
+		for _, o := range []*operator{plain, wrapped, ours} {
+			o.waitUntilRead(f.key("early"), timeout)
 		}
 	}
-	time.Sleep(time.Second) // until all watch
+
 	proxy.Add(faultproxy.Rule{URL: "watch=true", Open: true, Freeze: true})
-	create(t, "frozen", map[string]string{"late": "2s"})
-	began := time.Now()
-	for name, o := range map[string]*operator{"config.Wrap": wrapped, "NewInformer": ours} {
-		if !within(100*time.Second, func() bool { return o.saw("late") == "2s" }) {
-			t.Error(name, "has not heard of it")
-		}
-		t.Log(name, "has heard of it after", time.Since(began).Round(time.Second))
-	}
-	if plain.saw("late") != "" {
-		t.Error("plain controller-runtime has heard of it")
+	f.createRoute("late", "3s")
+	wrapped.waitUntilRead(f.key("late"), "3s")
+	ours.waitUntilRead(f.key("late"), "3s")
+	if got := plain.lastRead(f.key("late")); got != "" {
+		t.Errorf("plain controller-runtime has read %q, want no reconcile", got)
 	}
 }

@@ -3,19 +3,19 @@ package operator
 
 import (
 	"context"
-	"flag"
+	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"testing"
-	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -24,140 +24,168 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-var (
-	admin *rest.Config
-	live  client.Client // without a cache
-)
+var plane controlplane.Shared
 
 func TestMain(m *testing.M) {
-	if flag.Parse(); testing.Short() {
-		return // every test needs a control plane
-	}
 	ctrl.SetLogger(zap.New(zap.UseDevMode(true)))
-	code, err := run(m)
-	if err != nil {
-		fmt.Println(err)
-	}
-	os.Exit(code)
+	utilruntime.Must(networking.AddToScheme(scheme.Scheme))
+	os.Exit(plane.Main(m))
 }
 
-func run(m *testing.M) (code int, err error) {
-	control, err := controlplane.Start(context.Background(), controlplane.Config{Out: os.Stderr})
-	if err != nil {
-		return 1, err
-	}
-	defer control.Stop()
-	if err := control.ApplyFile(context.Background(), "../system/testdata/loose-crd.yaml"); err != nil {
-		return 1, err
-	}
-	if err := networking.AddToScheme(scheme.Scheme); err != nil {
-		return 1, err
-	}
-	admin = control.Config()
-	if live, err = client.New(admin, client.Options{}); err != nil {
-		return 1, err
-	}
-	return m.Run(), nil
-}
-
-func create(t *testing.T, namespace string, timeouts map[string]string) {
+func must(t *testing.T, err error) {
 	t.Helper()
-	_ = live.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
-	for name, timeout := range timeouts {
-		if err := live.Create(t.Context(), &unstructured.Unstructured{Object: map[string]any{
-			"apiVersion": "networking.tejo.dev/v1alpha1", "kind": "ApplicationRoute", "metadata": map[string]any{"name": name, "namespace": namespace},
-			"spec": map[string]any{"hostnames": []any{name + ".example.com"}, "backends": []any{map[string]any{"service": "s", "port": int64(80)}}, "timeout": timeout},
-		}}); err != nil {
-			t.Fatal(err)
-		}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
-// operator notes with which error client.Get came back, by object.
+// fixture is a namespace on a control plane whose CRD for ApplicationRoutes admits any timeout.
+type fixture struct {
+	t         *testing.T
+	config    *rest.Config
+	live      client.Client // without a cache
+	namespace string
+}
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	control := plane.ForTest(t)
+	must(t, control.ApplyFile(t.Context(), "../system/testdata/loose-crd.yaml"))
+	live, err := client.New(control.Config(), client.Options{})
+	must(t, err)
+	return &fixture{t: t, config: control.Config(), live: live, namespace: control.Namespace(t)}
+}
+
+func (f *fixture) key(name string) client.ObjectKey {
+	return client.ObjectKey{Namespace: f.namespace, Name: name}
+}
+
+// route is unstructured, so that its timeout can be undecodable.
+func (f *fixture) route(name, timeout string) *unstructured.Unstructured {
+	return &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "networking.tejo.dev/v1alpha1",
+		"kind":       "ApplicationRoute",
+		"metadata":   map[string]any{"namespace": f.namespace, "name": name},
+		"spec": map[string]any{
+			"hostnames": []any{name + ".example.com"},
+			"backends":  []any{map[string]any{"service": "s", "port": int64(80)}},
+			"timeout":   timeout,
+		},
+	}}
+}
+
+func (f *fixture) createRoute(name, timeout string) {
+	f.t.Helper()
+	must(f.t, f.live.Create(f.t.Context(), f.route(name, timeout)))
+}
+
+func (f *fixture) setTimeout(name, timeout string) {
+	f.t.Helper()
+	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"timeout":%q}}`, timeout))
+	must(f.t, f.live.Patch(f.t.Context(), f.route(name, timeout), patch))
+}
+
+// runUntilCleanup runs a manager or a cache, and waits for it at the end of the test.
+func runUntilCleanup(t *testing.T, start func(context.Context) error) {
+	result := make(chan error)
+	go func() { result <- start(t.Context()) }()
+	t.Cleanup(func() { must(t, <-result) })
+}
+
+// operator records what the last reconcile of each route has read from the cache: its timeout, or an error.
 type operator struct {
-	ctrl.Manager
+	t      *testing.T
+	client client.Client
+
 	mu   sync.Mutex
-	seen map[string]string
+	read map[client.ObjectKey]string
 }
 
-func (o *operator) Reconcile(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
-	route := &networking.ApplicationRoute{}
-	err := o.GetClient().Get(ctx, r.NamespacedName, route)
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.seen[r.Name] = fmt.Sprint(err)
-	if err == nil {
-		o.seen[r.Name] = route.Spec.Timeout.Duration.String()
-	}
-	return ctrl.Result{}, client.IgnoreNotFound(err)
-}
-
-func (o *operator) saw(name string) string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.seen[name]
-}
-
-func start(t *testing.T, c *rest.Config, options cache.Options) *operator {
+func startOperator(t *testing.T, restConfig *rest.Config, options cache.Options) *operator {
 	t.Helper()
-	yes := true
-	m, err := ctrl.NewManager(c, ctrl.Options{Cache: options, Metrics: server.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: &yes}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	o := &operator{Manager: m, seen: map[string]string{}}
-	builder := ctrl.NewControllerManagedBy(m).For(&networking.ApplicationRoute{})
-	if err := builder.Complete(o); err != nil {
-		t.Fatal(err)
-	}
-	go m.Start(t.Context())
+	manager, err := ctrl.NewManager(restConfig, ctrl.Options{
+		Cache:      options,
+		Metrics:    server.Options{BindAddress: "0"},
+		Controller: config.Controller{SkipNameValidation: new(true)},
+	})
+	must(t, err)
+	o := &operator{t: t, client: manager.GetClient(), read: map[client.ObjectKey]string{}}
+	must(t, ctrl.NewControllerManagedBy(manager).For(&networking.ApplicationRoute{}).Complete(o))
+	runUntilCleanup(t, manager.Start)
 	return o
 }
 
-func within(d time.Duration, ok func() bool) bool {
-	for began := time.Now(); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(began) > d {
-			return false
-		}
+func (o *operator) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
+	route := &networking.ApplicationRoute{}
+	err := o.client.Get(ctx, request.NamespacedName, route)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err != nil {
+		o.read[request.NamespacedName] = err.Error()
+		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	return true
+	o.read[request.NamespacedName] = route.Spec.Timeout.Duration.String()
+	return ctrl.Result{}, nil
+}
+
+// lastRead is empty before the first reconcile.
+func (o *operator) lastRead(key client.ObjectKey) string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.read[key]
+}
+
+func (o *operator) waitUntilRead(key client.ObjectKey, want string) {
+	o.t.Helper()
+	poll.Eventually(o.t, "a reconcile of "+key.Name, func() error {
+		if got := o.lastRead(key); got != want {
+			return fmt.Errorf("got %q, want %q", got, want)
+		}
+		return nil
+	})
 }
 
 // One undecodable object keeps plain controller-runtime from reconciling any.
-func TestUndecodable(t *testing.T) {
-	t.Parallel()
-	create(t, "a", map[string]string{"good": "5s", "bad": "1"})
-	plain := start(t, admin, cache.Options{})
-	ours := start(t, admin, cache.Options{NewInformer: informer.NewInformerFunc(admin, informer.Options{NotifyUndecodable: true})})
-	expect := func(name, want string) {
-		t.Helper()
-		if !within(30*time.Second, func() bool { return ours.saw(name) == want }) {
-			t.Fatalf("%s: %q, want %q", name, ours.saw(name), want)
+func TestUndecodableObjectStopsOnlyItself(t *testing.T) {
+	f := newFixture(t)
+	f.createRoute("good", "5s")
+	f.createRoute("bad", "1")
+	listErrors := make(chan error, 1)
+	plain := startOperator(t, f.config, cache.Options{
+		DefaultWatchErrorHandler: func(_ context.Context, _ *toolscache.Reflector, err error) {
+			select {
+			case listErrors <- err:
+			default: // one is enough
+			}
+		},
+	})
+	newInformer := informer.NewInformerFunc(f.config, informer.Options{NotifyUndecodable: true})
+	ours := startOperator(t, f.config, cache.Options{NewInformer: newInformer})
+
+	ours.waitUntilRead(f.key("good"), "5s")
+	ours.waitUntilRead(f.key("bad"), `/spec/timeout is "1": time: missing unit in duration "1"`)
+	poll.Eventually(t, "the list of plain controller-runtime to fail", func() error {
+		if len(listErrors) == 0 {
+			return errors.New("got no error, want one")
 		}
+		return nil
+	})
+	if err, want := <-listErrors, "missing unit in duration"; !strings.Contains(err.Error(), want) {
+		t.Errorf("plain controller-runtime: got %v, want an error with %q", err, want)
 	}
-	change := func(name, timeout string) {
-		t.Helper()
-		if err := live.Patch(t.Context(), &unstructured.Unstructured{Object: map[string]any{
-			"apiVersion": "networking.tejo.dev/v1alpha1", "kind": "ApplicationRoute", "metadata": map[string]any{"name": name, "namespace": "a"},
-		}}, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"timeout":"`+timeout+`"}}`))); err != nil {
-			t.Fatal(err)
-		}
+	if got := plain.lastRead(f.key("good")); got != "" {
+		t.Errorf("plain controller-runtime has read %q, want no reconcile", got)
 	}
-	expect("good", "5s")
-	expect("bad", `/spec/timeout is "1": time: missing unit in duration "1"`)
-	if within(5*time.Second, func() bool { return plain.saw("good") != "" }) {
-		t.Error("plain controller-runtime has reconciled")
-	}
-	change("bad", "2s")
-	expect("bad", "2s")
-	change("good", "7")
-	expect("good", `/spec/timeout is "7": time: missing unit in duration "7"`)
-	if err := live.Delete(t.Context(), &networking.ApplicationRoute{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "good"}}); err != nil {
-		t.Fatal(err)
-	}
-	expect("good", `ApplicationRoute.networking.tejo.dev "good" not found`)
+
+	f.setTimeout("bad", "2s")
+	ours.waitUntilRead(f.key("bad"), "2s")
+	f.setTimeout("good", "7")
+	ours.waitUntilRead(f.key("good"), `/spec/timeout is "7": time: missing unit in duration "7"`)
+	must(t, f.live.Delete(t.Context(), f.route("good", "7")))
+	ours.waitUntilRead(f.key("good"), `ApplicationRoute.networking.tejo.dev "good" not found`)
 }

@@ -1,12 +1,12 @@
 package operator
 
 import (
-	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -20,135 +20,155 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/steadwatch/steadwatch/hack/poll"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// reads is what a cache with these options answers.
-func reads(t *testing.T, options cache.Options) map[string]client.ObjectList {
-	c, err := cache.New(admin, options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.IndexField(t.Context(), &networking.ApplicationRoute{}, "host", func(o client.Object) []string {
-		return o.(*networking.ApplicationRoute).Spec.Hostnames
-	}); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	go c.Start(t.Context())
-	c.WaitForCacheSync(ctx)
-
-	got := map[string]client.ObjectList{}
-	list := func(name string, l client.ObjectList, o ...client.ListOption) {
-		t.Helper()
-		if err := c.List(ctx, l, o...); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-		got[name] = l
-	}
-	untyped := func(group, kind string) *unstructured.UnstructuredList {
-		l := &unstructured.UnstructuredList{}
-		l.SetGroupVersionKind(schema.FromAPIVersionAndKind(group, kind+"List"))
-		return l
-	}
-	metadata := &metav1.PartialObjectMetadataList{}
-	metadata.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("SecretList"))
-	list("routes", &networking.ApplicationRouteList{})
-	list("routes of a host", &networking.ApplicationRouteList{}, client.MatchingFields{"host": "x.example.com"})
-	list("routes, untyped", untyped("networking.tejo.dev/v1alpha1", "ApplicationRoute"))
-	list("config maps", &corev1.ConfigMapList{})
-	list("config maps, untyped", untyped("v1", "ConfigMap"))
-	list("secrets", &corev1.SecretList{})
-	list("metadata of secrets", metadata)
-	list("namespaces", &corev1.NamespaceList{})
-
-	// What handlers are told of metadata.
-	secret := &metav1.PartialObjectMetadata{}
-	secret.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Secret"))
-	i, err := c.GetInformer(ctx, secret)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var mu sync.Mutex
-	told := &metav1.PartialObjectMetadataList{}
-	_, err = i.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: func(o any) {
-		mu.Lock()
-		defer mu.Unlock()
-		told.Items = append(told.Items, *o.(*metav1.PartialObjectMetadata))
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	within(5*time.Second, func() bool { mu.Lock(); defer mu.Unlock(); return len(told.Items) >= len(metadata.Items) })
-	got["told"] = told
-	return got
-}
-
-// The cache reads the same with our informers, whatever its options are.
-func TestOptions(t *testing.T) {
-	for _, namespace := range []string{"x", "y"} {
-		create(t, namespace, map[string]string{"x": "1s", "y": "2s"})
+// Whatever its options are, a cache returns the same with our informers as with client-go's.
+func TestCacheOptions(t *testing.T) {
+	x, y := newFixture(t), newFixture(t)
+	for _, f := range []*fixture{x, y} {
 		for _, name := range []string{"one", "two"} {
-			m := metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: map[string]string{"name": name}}
-			if err := live.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: m, Data: map[string]string{"a": "b"}}); err != nil {
-				t.Fatal(err)
-			}
-			if err := live.Create(t.Context(), &corev1.Secret{ObjectMeta: m, StringData: map[string]string{"a": "b"}}); err != nil {
-				t.Fatal(err)
-			}
+			f.createRoute(name, "1s")
+			objectMeta := metav1.ObjectMeta{Namespace: f.namespace, Name: name, Labels: map[string]string{"name": name}}
+			data := map[string]string{"a": "b"}
+			must(t, f.live.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: objectMeta, Data: data}))
+			must(t, f.live.Create(t.Context(), &corev1.Secret{ObjectMeta: objectMeta, StringData: data}))
 		}
 	}
 	one := labels.SelectorFromSet(labels.Set{"name": "one"})
+	two := fields.SelectorFromSet(fields.Set{"metadata.namespace": y.namespace, "metadata.name": "two"})
 	for name, options := range map[string]cache.Options{
 		"none":       {},
-		"namespaces": {DefaultNamespaces: map[string]cache.Config{"x": {}, "y": {LabelSelector: one}}},
+		"namespaces": {DefaultNamespaces: map[string]cache.Config{x.namespace: {}, y.namespace: {LabelSelector: one}}},
 		"by object": {ByObject: map[client.Object]cache.ByObject{
 			&corev1.Secret{}:    {Label: one},
-			&corev1.ConfigMap{}: {Field: fields.SelectorFromSet(fields.Set{"metadata.namespace": "y", "metadata.name": "two"})},
+			&corev1.ConfigMap{}: {Field: two},
 		}},
-		"transform": {DefaultTransform: cache.TransformStripManagedFields()},
-		"transform into another": {DefaultTransform: func(o any) (any, error) {
-			o = o.(client.Object).DeepCopyObject()
-			m, err := meta.Accessor(o)
-			m.SetAnnotations(map[string]string{"seen": m.GetName()})
-			return o, err
-		}},
+		"transform in place":    {DefaultTransform: cache.TransformStripManagedFields()},
+		"transform into a copy": {DefaultTransform: annotateCopy},
 	} {
 		t.Run(name, func(t *testing.T) {
-			plain := reads(t, options)
-			options.NewInformer = informer.NewInformerFunc(admin, informer.Options{})
-			for what, got := range reads(t, options) {
-				ours, _ := meta.ExtractList(got)
-				theirs, _ := meta.ExtractList(plain[what])
-				if len(ours) != len(theirs) {
-					t.Errorf("%s: %d objects in place of %d", what, len(ours), len(theirs))
+			plain := readAll(t, startCache(t, x, options))
+			options.NewInformer = informer.NewInformerFunc(x.config, informer.Options{})
+			ours := readAll(t, startCache(t, x, options))
+			for read := range plain {
+				// Only in these namespaces: the API server creates objects of its own at any time.
+				want := objectsIn(t, plain[read], x.namespace, y.namespace)
+				got := objectsIn(t, ours[read], x.namespace, y.namespace)
+				if len(want) == 0 {
+					t.Errorf("%s: got nothing from client-go, want objects to compare with", read)
 				}
-				for _, want := range theirs {
-					same := func(o runtime.Object) bool { return equality.Semantic.DeepEqual(o, want) }
-					if !slices.ContainsFunc(ours, same) {
-						t.Errorf("%s: not as in plain controller-runtime: %.200v", what, want)
-					}
+				if !equality.Semantic.DeepEqual(got, want) {
+					t.Errorf("%s: -client-go +ours:\n%s", read, cmp.Diff(want, got))
 				}
 			}
 		})
 	}
 }
 
-// The first Get of a kind makes an informer of it, with the caller's own object as an example of its type.
-func TestFirstGet(t *testing.T) {
-	create(t, "first", map[string]string{"a": "1s"})
-	c, err := cache.New(admin, cache.Options{NewInformer: informer.NewInformerFunc(admin, informer.Options{})})
-	if err != nil {
-		t.Fatal(err)
-	}
-	go c.Start(t.Context())
+func annotateCopy(object any) (any, error) {
+	annotated := object.(client.Object).DeepCopyObject().(client.Object)
+	annotated.SetAnnotations(map[string]string{"seen": annotated.GetName()})
+	return annotated, nil
+}
+
+// The first Get of a kind creates its informer, and passes the caller's own object as an example of the type.
+func TestFirstGetLeavesNothingInTheCache(t *testing.T) {
+	f := newFixture(t)
+	f.createRoute("a", "1s")
+	c, err := cache.New(f.config, cache.Options{NewInformer: informer.NewInformerFunc(f.config, informer.Options{})})
+	must(t, err)
+	runUntilCleanup(t, c.Start)
 	c.WaitForCacheSync(t.Context())
-	key := client.ObjectKey{Namespace: "first", Name: "a"}
-	for _, o := range []*networking.ApplicationRoute{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"of": "the caller"}}}, {}} {
-		if err := c.Get(t.Context(), key, o); err != nil || len(o.Labels) > 0 {
-			t.Errorf("%v, %v", o.Labels, err)
+	labeled := &networking.ApplicationRoute{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"of": "the caller"}}}
+	for _, route := range []*networking.ApplicationRoute{labeled, {}} {
+		must(t, c.Get(t.Context(), f.key("a"), route))
+		if len(route.Labels) > 0 {
+			t.Errorf("got the labels %v, want none", route.Labels)
 		}
 	}
+}
+
+// startCache returns a running cache with an index of routes by hostname.
+func startCache(t *testing.T, f *fixture, options cache.Options) cache.Cache {
+	t.Helper()
+	c, err := cache.New(f.config, options)
+	must(t, err)
+	hostnames := func(o client.Object) []string { return o.(*networking.ApplicationRoute).Spec.Hostnames }
+	must(t, c.IndexField(t.Context(), &networking.ApplicationRoute{}, "hostname", hostnames))
+	runUntilCleanup(t, c.Start)
+	c.WaitForCacheSync(t.Context())
+	return c
+}
+
+// readAll reads a cache in each way that it offers.
+func readAll(t *testing.T, c cache.Cache) map[string]client.ObjectList {
+	t.Helper()
+	list := func(into client.ObjectList, options ...client.ListOption) client.ObjectList {
+		t.Helper()
+		must(t, c.List(t.Context(), into, options...))
+		return into
+	}
+	ofKind := func(into client.ObjectList, apiVersion, kind string) client.ObjectList {
+		into.GetObjectKind().SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind+"List"))
+		return into
+	}
+	return map[string]client.ObjectList{
+		"routes":                  list(&networking.ApplicationRouteList{}),
+		"routes by hostname":      list(&networking.ApplicationRouteList{}, client.MatchingFields{"hostname": "one.example.com"}),
+		"unstructured routes":     list(ofKind(&unstructured.UnstructuredList{}, "networking.tejo.dev/v1alpha1", "ApplicationRoute")),
+		"ConfigMaps":              list(&corev1.ConfigMapList{}),
+		"unstructured ConfigMaps": list(ofKind(&unstructured.UnstructuredList{}, "v1", "ConfigMap")),
+		"Secrets":                 list(&corev1.SecretList{}),
+		"metadata of Secrets":     list(ofKind(&metav1.PartialObjectMetadataList{}, "v1", "Secret")),
+		"Namespaces":              list(&corev1.NamespaceList{}),
+		"events for metadata":     addedSecretMetadata(t, c),
+	}
+}
+
+// addedSecretMetadata returns what an event handler receives as its initial list.
+func addedSecretMetadata(t *testing.T, c cache.Cache) client.ObjectList {
+	t.Helper()
+	secret := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}}
+	secrets, err := c.GetInformer(t.Context(), secret)
+	must(t, err)
+	var mu sync.Mutex
+	added := &metav1.PartialObjectMetadataList{}
+	registration, err := secrets.AddEventHandler(toolscache.ResourceEventHandlerFuncs{AddFunc: func(o any) {
+		mu.Lock()
+		defer mu.Unlock()
+		added.Items = append(added.Items, *o.(*metav1.PartialObjectMetadata))
+	}})
+	must(t, err)
+	poll.Eventually(t, "the event handler to sync", func() error {
+		mu.Lock()
+		defer mu.Unlock()
+		if !registration.HasSynced() {
+			return fmt.Errorf("got %d Secrets, want all", len(added.Items))
+		}
+		return nil
+	})
+	mu.Lock()
+	defer mu.Unlock()
+	return added.DeepCopy()
+}
+
+// objectsIn returns the items of a list that are in one of the namespaces, or are one of them.
+func objectsIn(t *testing.T, list client.ObjectList, namespaces ...string) map[client.ObjectKey]runtime.Object {
+	t.Helper()
+	items, err := meta.ExtractList(list)
+	must(t, err)
+	objects := map[client.ObjectKey]runtime.Object{}
+	for _, item := range items {
+		key := client.ObjectKeyFromObject(item.(client.Object))
+		if _, repeated := objects[key]; repeated {
+			t.Errorf("got %s twice, want it once", key)
+		}
+		if slices.Contains(namespaces, key.Namespace) || slices.Contains(namespaces, key.Name) {
+			objects[key] = item
+		}
+	}
+	return objects
 }

@@ -55,10 +55,10 @@ func TestRecovery(t *testing.T) {
 		t.Logf("%d objects, client-go: %v", objects, stock)
 		t.Logf("%d objects, Steadwatch: %v", objects, ours)
 		if ours.converged != objects || ours.recovery > controller.DefaultMaxDelay+time.Second {
-			t.Error("Steadwatch has not recovered within its maximum delay")
+			t.Errorf("Steadwatch: %d objects %v, want %d within its maximum delay", ours.converged, ours, objects)
 		}
 		if stock.converged != objects || stock.recovery < 5*time.Minute {
-			t.Error("client-go no longer behaves as docs/queue.md says")
+			t.Errorf("client-go: %d objects %v, want %d after the minutes that docs/queue.md gives", stock.converged, stock, objects)
 		}
 		plots[0] = append(plots[0], panel(fmt.Sprint(objects, " objects: not converged"), stock.pending, ours.pending))
 		plots[1] = append(plots[1], panel(fmt.Sprint(objects, " objects: reconciles per second"), stock.rate, ours.rate))
