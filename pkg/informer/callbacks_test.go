@@ -5,85 +5,123 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
+	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 )
 
-// Whatever a callback does for one object, others continue, the status names it, and its next version is processed.
-func TestFailingCallback(t *testing.T) {
-	check := func(o any) error {
+// Other objects continue, the status names the object, and its next version is processed.
+func TestFailingCallbackAffectsOnlyOneObject(t *testing.T) {
+	const poisonSpec = `{"on":true}`
+	failOnPoison := func(o any) error {
 		if o.(*Widget).Spec.On {
 			return errors.New("poison")
 		}
 		return nil
 	}
-	explode := func(o any) {
-		if err := check(o); err != nil {
+	panicOnPoison := func(o any) {
+		if err := failOnPoison(o); err != nil {
 			panic(err)
 		}
 	}
-	for name, install := range map[string]func(*Informer) error{
+
+	for name, addCallback := range map[string]func(*Informer) error{
 		"index returns an error": func(i *Informer) error {
-			return i.AddIndexers(cache.Indexers{"x": func(o any) ([]string, error) { return nil, check(o) }})
+			return i.AddIndexers(cache.Indexers{"x": func(o any) ([]string, error) { return nil, failOnPoison(o) }})
 		},
 		"index panics": func(i *Informer) error {
-			return i.GetIndexer().AddIndexers(cache.Indexers{"x": func(o any) ([]string, error) { explode(o); return nil, nil }})
+			return i.GetIndexer().AddIndexers(cache.Indexers{"x": func(o any) ([]string, error) {
+				panicOnPoison(o)
+				return nil, nil
+			}})
 		},
 		"transform returns an error": func(i *Informer) error {
-			return i.SetTransform(func(o any) (any, error) { return o, check(o) })
+			return i.SetTransform(func(o any) (any, error) { return o, failOnPoison(o) })
 		},
 		"transform panics": func(i *Informer) error {
-			return i.SetTransform(func(o any) (any, error) { explode(o); return o, nil })
+			return i.SetTransform(func(o any) (any, error) {
+				panicOnPoison(o)
+				return o, nil
+			})
 		},
 		"handler panics": func(i *Informer) error {
-			_, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: explode})
+			_, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: panicOnPoison})
 			return err
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			a := newAPI(t, func(int) string { return widgetList(10, widget("listed", "l", 9, `{"on":true}`)) })
-			i, err := New[*Widget](a.config(), widgets, Options{})
-			if err := errors.Join(err, install(i)); err != nil {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, always(widgetList(10, widget("listed", "l", 9, poisonSpec))))
+			i := newTestInformer[*Widget](t, server.config(), widgets, Options{})
+			if err := addCallback(i.Informer); err != nil {
 				t.Fatal(err)
 			}
-			go i.RunWithContext(t.Context())
-			named := func(name string) bool {
-				s := i.Status()
-				return strings.Contains(fmt.Sprint(s.Failed[key(name)], s.Undecodable[key(name)]), "poison")
+			i.start()
+
+			server.send(event("ADDED", widget("watched", "w", 11, poisonSpec)), event("ADDED", widget("good", "g", 12, validSpec)))
+			i.wantObject("good", "version 12")
+			for _, name := range []string{"listed", "watched"} {
+				if got := failuresIn(i.Status())[name]; !strings.Contains(got, "poison") {
+					t.Errorf("got the failure %q for %s in the status, want the callback's error", got, name)
+				}
 			}
-			a.frames <- event("ADDED", widget("watched", "w", 11, `{"on":true}`)) + event("ADDED", widget("good", "g", 12, validSpec))
-			eventually(t, "the other object", func() bool { _, err := typed[*Widget]{i}.Get(key("good")); return err == nil })
-			eventually(t, "both to be named", func() bool { return named("listed") && named("watched") })
-			a.frames <- event("MODIFIED", widget("listed", "l", 13, validSpec)) + event("DELETED", widget("watched", "w", 14, `{"on":true}`))
-			eventually(t, "neither to be named", func() bool { return !named("listed") && !named("watched") })
+
+			server.send(event("MODIFIED", widget("listed", "l", 13, validSpec)), event("DELETED", widget("watched", "w", 14, poisonSpec)))
+			i.wantObject("listed", "version 13")
+			if got := failuresIn(i.Status()); len(got) > 0 {
+				t.Errorf("got the failures %v after one object was fixed and the other deleted, want none", got)
+			}
 		})
 	}
 }
 
-func TestWrappedHandlerReceivesUndecodable(t *testing.T) {
-	a := newAPI(t, func(int) string { return widgetList(10, widget("a", "u", 9, `{"deep":"x","timeout":"1"}`)) })
-	f, added := NewFactory(a.config()), make(chan *Widget, 1)
-	Namespaced[*Widget](f, widgets, Options{}).AddEventHandler(cache.FilteringResourceEventHandler{
-		FilterFunc: func(o any) bool { return o.(*Widget).UID == "u" },
-		Handler:    cache.ResourceEventHandlerFuncs{AddFunc: func(o any) { added <- o.(*Widget) }},
+// failuresIn returns the error of each object that is failed or undecodable, by name.
+func failuresIn(s Status) map[string]string {
+	failures := map[string]string{}
+	for key, message := range s.Failed {
+		failures[key.Name] = message
+	}
+	for key, err := range s.Undecodable {
+		failures[key.Name] = err.Error()
+	}
+	return failures
+}
+
+func TestWrappedHandlerReceivesMetadataOfUndecodableObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("a", "u", 9, `{"deep":"x","timeout":"1"}`))))
+		f := NewFactory(server.config())
+		added := &recorder{t: t}
+		Namespaced[*Widget](f, widgets, Options{}).AddEventHandler(cache.FilteringResourceEventHandler{
+			FilterFunc: func(o any) bool { return o.(*Widget).UID == "u" },
+			Handler: cache.ResourceEventHandlerFuncs{AddFunc: func(o any) {
+				w := o.(*Widget)
+				annotated := w.Annotations["steadwatch.tejo.dev/undecodable"] != ""
+				added.record(fmt.Sprintf("name: %s, spec.deep: %q, annotated: %t", w.Name, w.Spec.Deep, annotated))
+			}},
+		})
+		if err := f.Start(logToTest(t.Context(), t)); err != nil {
+			t.Fatal(err)
+		}
+		added.want(`name: a, spec.deep: "", annotated: true`)
 	})
-	if err := f.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the handler", func() bool { return len(added) > 0 })
-	if o := <-added; o.Name != "a" || o.Spec.Deep != "" || o.Annotations["steadwatch.tejo.dev/undecodable"] == "" {
-		t.Errorf("want only metadata, got %+v", o)
-	}
 }
 
 // Without its kind and conditions, reporting on the object would drop the Event and other writers' conditions.
 func TestFailedTransformKeepsKindAndConditions(t *testing.T) {
-	a := newAPI(t, func(int) string {
-		return widgetList(10, widget("a", "u", 9, `{},"status":{"conditions":[{"type":"Ready"}]}`))
+	synctest.Test(t, func(t *testing.T) {
+		const specAndStatus = `{},"status":{"conditions":[{"type":"Ready"}]}`
+		server := newFakeServer(t, always(widgetList(10, widget("a", "u", 9, specAndStatus))))
+		i := startWidgetInformer(t, server.config(), Options{Transform: func(Object) { panic("x") }})
+		i.wantObject("a", "undecodable version 9")
+
+		undecodable := i.Status().Undecodable[key("a")]
+		if undecodable.Kind != "Widget" {
+			t.Errorf("got the kind %q, want Widget", undecodable.Kind)
+		}
+		if diff := cmp.Diff([]metav1.Condition{{Type: "Ready"}}, undecodable.Conditions); diff != "" {
+			t.Errorf("conditions (-want +got):\n%s", diff)
+		}
 	})
-	i := start[*Widget](t, a.config(), widgets, Options{Transform: func(Object) { panic("x") }})
-	eventually(t, "sync", i.HasSynced)
-	if u := i.Status().Undecodable[key("a")]; u.Kind != "Widget" || len(u.Conditions) != 1 {
-		t.Errorf("%#v", u)
-	}
 }

@@ -2,183 +2,310 @@ package informer
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"net/http/httptest"
+	"runtime"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 )
 
-// cluster is an API server with a history, whose watches break in all ways.
-type cluster struct {
-	mu      sync.Mutex
-	objects map[string]string // by name, as JSON
-	uids    map[string]string
-	history []string // the event of version n+1
-	changed chan struct{}
-	calm    bool
-	expired int
+var seedFlag = flag.Uint64("seed", 0, "the seed of TestChaos; 0 picks a new one")
+
+var chaosNames = []string{"w0", "w1", "w2", "w3", "w4", "w5", "w6", "w7", "w8", "w9"}
+
+// TestChaos creates, deletes, breaks and fixes objects while watches fail. A reader never sees an object go back in
+// time, and whenever the informer has caught up, the lister, the store and a handler agree with the API server.
+//
+// The seed determines the changes and the faults, but neither client-go's jitter nor the order of goroutines.
+func TestChaos(t *testing.T) {
+	seed := *seedFlag
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("to repeat: go test ./pkg/informer -run TestChaos -seed %d", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newChaosCluster()
+		cluster.change(chaosNames[0], validSpec, noFault)
+		server := newFakeServer(t, nil)
+		server.intercept(cluster.serve)
+
+		// A consistency check would repair the faults that this test looks for.
+		i := newTestInformer[*Widget](t, server.config(), widgets, Options{ConsistencyCheckInterval: 24 * time.Hour})
+		var handled sync.Map // the names that the handler takes to exist
+		i.addHandler(cache.TypedResourceEventHandlerFuncs[*Widget]{
+			AddFunc:    func(o *Widget) { handled.Store(o.Name, true) },
+			DeleteFunc: func(o cache.DeletedObject[*Widget]) { handled.Delete(o.GetName()) },
+		})
+		i.start()
+
+		var reader sync.WaitGroup
+		t.Cleanup(reader.Wait)
+		reader.Go(func() { readDuringDeliveries(t, i, cluster.delivering) })
+
+		for range 1000 {
+			name := chaosNames[random.IntN(len(chaosNames))]
+			cluster.change(name, randomSpec(random), randomFault(random))
+			if random.IntN(2) == 0 {
+				continue // a burst of changes
+			}
+			advance(time.Duration(random.IntN(4000)) * time.Millisecond)
+			if i.LastSyncResourceVersion() == cluster.resourceVersion() {
+				wantSameAsCluster(t, i, &handled, cluster)
+			}
+		}
+
+		cluster.cancelFaults()
+		advance(time.Minute + pollInterval) // the Reflector's longest backoff, and a relist that waits
+		i.wantResourceVersion(cluster.resourceVersion())
+		wantSameAsCluster(t, i, &handled, cluster)
+		t.Logf("%d lists, %d watches", len(server.received(listRequest)), len(server.received(watchRequest)))
+	})
 }
 
-func (c *cluster) change(name string, fit, remove bool) {
+// readDuringDeliveries reads all objects a few times whenever the server sends something, and so races with the
+// informer. A reader that never paused would stop the fake clock.
+func readDuringDeliveries(t *testing.T, i testInformer[*Widget], delivering <-chan struct{}) {
+	newest := map[string]int{}
+	for {
+		select {
+		case <-t.Context().Done():
+			return
+		case <-delivering:
+		}
+		for _, name := range slices.Repeat(chaosNames, 10) {
+			version, err := cachedVersion(i, name)
+			switch {
+			case apierrors.IsNotFound(err):
+			case err != nil:
+				t.Errorf("Get(%q): got the error %q, want a version or NotFound", name, err)
+			case version < newest[name]:
+				t.Errorf("Get(%q): got version %d, want %d or newer, which it has returned before", name, version, newest[name])
+			default:
+				newest[name] = version
+			}
+			runtime.Gosched()
+		}
+	}
+}
+
+// cachedVersion returns the resourceVersion that a lister reports, whether the object decodes or not.
+func cachedVersion(i testInformer[*Widget], name string) (int, error) {
+	o, err := i.get(name)
+	if undecodable, ok := errors.AsType[*UndecodableError](err); ok {
+		return strconv.Atoi(undecodable.ResourceVersion)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(o.ResourceVersion)
+}
+
+func wantSameAsCluster(t *testing.T, i testInformer[*Widget], handled *sync.Map, cluster *chaosCluster) {
+	t.Helper()
+	for _, name := range chaosNames {
+		i.wantObject(name, cluster.describe(name))
+		_, inStore, _ := i.GetStore().GetByKey(key(name).String()) // an undecodable object is, if it has a last good version
+		if _, inHandler := handled.Load(name); inHandler != inStore {
+			t.Fatalf("%s exists according to the handler: got %t, want %t as in the store", name, inHandler, inStore)
+		}
+	}
+}
+
+func randomSpec(random *rand.Rand) string {
+	switch percent := random.IntN(100); {
+	case percent < 25:
+		return deleted
+	case percent < 60:
+		return invalidSpec
+	}
+	return validSpec
+}
+
+// fault is what happens to the first watch that reaches an event. Each one ends that watch, and none skips the event.
+type fault int
+
+const (
+	noFault  fault = iota
+	expire         // 410 Gone
+	truncate       // half of the event
+	reset          // the HTTP/2 stream is reset
+)
+
+func randomFault(random *rand.Rand) fault {
+	switch percent := random.IntN(100); {
+	case percent < 1:
+		return expire
+	case percent < 3:
+		return truncate
+	case percent < 5:
+		return reset
+	}
+	return noFault
+}
+
+// chaosCluster is an API server with a history, from which a watch can resume.
+type chaosCluster struct {
+	delivering chan struct{} // signals that a list or an event is on its way
+
+	mu      sync.Mutex
+	objects map[string]chaosObject
+	history []chaosEvent  // the event at index n has the resourceVersion n+1
+	changed chan struct{} // closed and replaced when the history grows
+}
+
+type chaosObject struct {
+	uid, spec string
+	version   int
+}
+
+type chaosEvent struct {
+	frame string
+	fault fault
+}
+
+func newChaosCluster() *chaosCluster {
+	return &chaosCluster{delivering: make(chan struct{}, 1), objects: map[string]chaosObject{}, changed: make(chan struct{})}
+}
+
+// deleted is the spec that makes change delete the object.
+const deleted = ""
+
+func (c *chaosCluster) change(name, spec string, f fault) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	version := len(c.history) + 1
-	spec := invalidSpec
-	if fit {
-		spec = validSpec
-	}
-	kind := "MODIFIED"
-	if c.objects[name] == "" {
-		if remove {
-			return
-		}
-		kind = "ADDED"
-		c.uids[name] = fmt.Sprint("u", version)
-	}
-	o := widget(name, c.uids[name], version, spec)
-	if c.objects[name] = o; remove {
-		kind = "DELETED"
+	o, exists := c.objects[name]
+	o.version = len(c.history) + 1
+	var eventType string
+	switch {
+	case spec == deleted && !exists:
+		return
+	case spec == deleted:
+		eventType = "DELETED"
 		delete(c.objects, name)
+	case exists:
+		eventType, o.spec = "MODIFIED", spec
+		c.objects[name] = o
+	default:
+		eventType, o.spec, o.uid = "ADDED", spec, fmt.Sprint("u", o.version)
+		c.objects[name] = o
 	}
-	c.history = append(c.history, event(kind, o))
+	c.history = append(c.history, chaosEvent{frame: event(eventType, widget(name, o.uid, o.version, o.spec)), fault: f})
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
-func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Type", "application/json")
+func (c *chaosCluster) cancelFaults() {
 	c.mu.Lock()
-	if r.URL.Query().Get("watch") == "" {
-		list := widgetList(len(c.history), slices.Collect(maps.Values(c.objects))...)
-		c.mu.Unlock()
-		fmt.Fprint(w, list)
+	defer c.mu.Unlock()
+	for n := range c.history {
+		c.history[n].fault = noFault
+	}
+}
+
+func (c *chaosCluster) resourceVersion() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return strconv.Itoa(len(c.history))
+}
+
+// describe returns what testInformer.describe should.
+func (c *chaosCluster) describe(name string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	o, exists := c.objects[name]
+	switch {
+	case !exists:
+		return notFound
+	case o.spec == invalidSpec:
+		return fmt.Sprint("undecodable version ", o.version)
+	}
+	return fmt.Sprint("version ", o.version)
+}
+
+func (c *chaosCluster) serve(w http.ResponseWriter, r *http.Request) bool {
+	if kindOf(r) == watchRequest {
+		c.serveWatch(w, r)
+	} else {
+		c.deliver(w, c.list())
+	}
+	return true
+}
+
+func (c *chaosCluster) list() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var items []string
+	for _, name := range slices.Sorted(maps.Keys(c.objects)) {
+		o := c.objects[name]
+		items = append(items, widget(name, o.uid, o.version, o.spec))
+	}
+	return widgetList(len(c.history), items...)
+}
+
+func (c *chaosCluster) serveWatch(w http.ResponseWriter, r *http.Request) {
+	version, err := strconv.Atoi(r.URL.Query().Get("resourceVersion"))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	c.mu.Unlock()
-	at, _ := strconv.Atoi(r.URL.Query().Get("resourceVersion"))
-	for {
-		c.mu.Lock()
-		news, changed, calm := c.history[at:], c.changed, c.calm
-		c.mu.Unlock()
-		for _, e := range news {
-			switch n := rand.IntN(200); {
-			case calm || n > 8:
-				fmt.Fprint(w, e)
-				at++
-			case n == 0 && c.expired < 4:
-				c.expired++
-				fmt.Fprint(w, event("ERROR", `{"kind":"Status","status":"Failure","reason":"Expired","code":410}`))
-				return
-			case n < 3:
-				fmt.Fprint(w, e[:rand.IntN(len(e))])
-				return
-			case n < 5:
-				w.(http.Flusher).Flush()
-				panic(http.ErrAbortHandler)
-			}
-		}
-		w.(http.Flusher).Flush()
-		select {
-		case <-changed:
-		case <-r.Context().Done():
+	w.(http.Flusher).Flush()
+	for ; ; version++ {
+		e, ok := c.awaitEventAfter(version, r.Context().Done())
+		if !ok {
 			return
+		}
+		switch e.fault {
+		case noFault:
+			c.deliver(w, e.frame)
+		case expire:
+			c.deliver(w, expiredEvent)
+			return
+		case truncate:
+			c.deliver(w, e.frame[:len(e.frame)/2])
+			return
+		case reset:
+			panic(http.ErrAbortHandler)
 		}
 	}
 }
 
-// TestChaos has objects come, go, fit and not fit, over watches that break. Readers never see an object go back, and in
-// the end Get, the store and the handlers all know what the API server has.
-func TestChaos(t *testing.T) {
-	c := &cluster{objects: map[string]string{}, uids: map[string]string{}, changed: make(chan struct{})}
-	server := httptest.NewUnstartedServer(c)
-	server.EnableHTTP2 = true
-	server.StartTLS()
-	defer server.Close()
-	defer server.CloseClientConnections()
-	c.change("w0", true, false)
-	i := start[*Widget](t, &rest.Config{Host: server.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, widgets, Options{})
-	var mu sync.Mutex
-	handled := map[string]bool{}
-	_, _ = i.AddTypedEventHandler(cache.TypedResourceEventHandlerFuncs[*Widget]{
-		AddFunc:    func(o *Widget) { mu.Lock(); handled[o.Name] = true; mu.Unlock() },
-		DeleteFunc: func(o cache.DeletedObject[*Widget]) { mu.Lock(); delete(handled, o.GetName()); mu.Unlock() },
-	})
-	eventually(t, "sync", i.HasSynced)
-	version := func(name string) (n int) {
-		o, err := i.Get(key(name))
-		var bad *UndecodableError
-		switch {
-		case errors.As(err, &bad):
-			n, _ = strconv.Atoi(bad.ResourceVersion)
-			return -n
-		case apierrors.IsNotFound(err):
-			return 0
+// awaitEventAfter returns the next event and uses up its fault, or returns false once done is closed.
+func (c *chaosCluster) awaitEventAfter(version int, done <-chan struct{}) (chaosEvent, bool) {
+	for {
+		c.mu.Lock()
+		if version < len(c.history) {
+			e := c.history[version]
+			c.history[version].fault = noFault
+			c.mu.Unlock()
+			return e, true
 		}
-		n, _ = strconv.Atoi(o.ResourceVersion)
-		return n
-	}
-	done := make(chan struct{})
-	var readers sync.WaitGroup
-	readers.Go(func() {
-		last := map[string]int{}
-		for {
-			select {
-			case <-done:
-				return
-			default:
-			}
-			for n := range 10 {
-				name := fmt.Sprint("w", n)
-				v := version(name)
-				if v != 0 && max(v, -v) < max(last[name], -last[name]) {
-					t.Errorf("%s went from %d back to %d", name, last[name], v)
-				}
-				if v != 0 {
-					last[name] = v
-				}
-			}
-		}
-	})
-	for began := time.Now(); time.Since(began) < 12*time.Second; time.Sleep(time.Duration(rand.IntN(6)) * time.Millisecond) {
-		c.change(fmt.Sprint("w", rand.IntN(10)), rand.IntN(2) == 0, rand.IntN(4) == 0)
-	}
-	c.mu.Lock()
-	c.calm = true
-	c.mu.Unlock()
-	c.change("last", true, false)
-	for began := time.Now(); version("last") == 0; time.Sleep(10 * time.Millisecond) {
-		if time.Since(began) > 2*time.Minute {
-			t.Fatal("the last change has not arrived")
+		changed := c.changed
+		c.mu.Unlock()
+		select {
+		case <-changed:
+		case <-done:
+			return chaosEvent{}, false
 		}
 	}
-	close(done)
-	readers.Wait()
-	t.Log(len(c.history), "changes,", c.expired, "lists")
-	for n := range 10 {
-		name := fmt.Sprint("w", n)
-		eventually(t, name+" to be what the API server has", func() bool {
-			v, o := version(name), c.objects[name]
-			_, cached, _ := i.GetStore().GetByKey("n/" + name)
-			mu.Lock()
-			defer mu.Unlock()
-			if handled[name] != cached || v > 0 && !cached {
-				return false
-			}
-			if o == "" {
-				return v == 0 && !cached
-			}
-			return strings.Contains(o, fmt.Sprintf(`"resourceVersion":"%d"`, max(v, -v)))
-		})
+}
+
+func (c *chaosCluster) deliver(w http.ResponseWriter, data string) {
+	fmt.Fprint(w, data)
+	w.(http.Flusher).Flush()
+	select {
+	case c.delivering <- struct{}{}:
+	default: // a signal is pending
 	}
 }

@@ -1,14 +1,14 @@
 package informer
 
 import (
-	"context"
-	"net"
+	"crypto/tls"
 	"net/http"
 	"net/url"
 	"os"
-	"strings"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"k8s.io/client-go/rest"
@@ -16,110 +16,121 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 )
 
-// A timeout for calls is none for watches.
-func TestConfigTimeout(t *testing.T) {
-	a := newAPI(t, func(int) string { return widgetList(10) })
-	c := a.config()
-	c.Timeout = time.Second
-	c.RateLimiter = flowcontrol.NewFakeNeverRateLimiter() // used up by somebody else
-	i := start[*Widget](t, c, widgets, Options{})
-	eventually(t, "sync", i.HasSynced)
-	time.Sleep(3500 * time.Millisecond)
-	if n := a.count(true); n != 1 {
-		t.Errorf("%d watches", n)
-	}
+type roundTripperFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// wantListAndWatch checks that an informer with this config syncs, and receives an event.
+func wantListAndWatch(t *testing.T, server *fakeServer, config *rest.Config) {
+	t.Helper()
+	i := startWidgetInformer(t, config, Options{})
+	i.wantSynced()
+	server.send(event("ADDED", widget("a", "u", 11, validSpec)))
+	i.wantObject("a", "version 11")
 }
 
-func TestConfigDial(t *testing.T) {
-	a := newAPI(t, func(int) string { return widgetList(10) })
-	c := a.config()
-	c.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, network, a.Listener.Addr().String())
-	}
-	c.Host = "https://only.reachable.by.dial"
-	i := start[*Widget](t, c, widgets, Options{})
-	eventually(t, "sync", i.HasSynced)
+func TestConfigTimeoutAndRateLimiterDoNotApply(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		config := server.config()
+		config.Timeout = time.Second
+		config.RateLimiter = flowcontrol.NewFakeNeverRateLimiter() // as if other clients had used it up
+		wantListAndWatch(t, server, config)
+
+		advance(time.Minute)
+		server.wantRequests(watchRequest, 1)
+	})
 }
 
-func TestConfigProxy(t *testing.T) {
-	a := newAPI(t, func(int) string { return widgetList(10) })
-	c := a.config()
-	var asked atomic.Int32
-
-	c.Proxy = func(*http.Request) (*url.URL, error) { asked.Add(1); return nil, nil }
-	i := start[*Widget](t, c, widgets, Options{})
-	eventually(t, "sync", i.HasSynced)
-	if asked.Load() == 0 {
-		t.Error("not asked")
-	}
+func TestConfigDialIsUsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		config := server.config()
+		config.Host = "https://127.0.0.1:1" // nothing listens there
+		config.Dial = server.network.dial
+		wantListAndWatch(t, server, config)
+	})
 }
 
-// Each way to authenticate reaches the API server with the list and the watch.
-func TestConfigCredentials(t *testing.T) {
-	token := t.TempDir() + "/token"
-	if err := os.WriteFile(token, []byte("secret"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	plugin := t.TempDir() + "/plugin"
-	if err := os.WriteFile(plugin, []byte(`#!/bin/sh
-echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"secret"}}'
-`), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	for name, set := range map[string]func(*rest.Config){
-		"token": func(c *rest.Config) { c.BearerToken = "secret" },
-		"file":  func(c *rest.Config) { c.BearerTokenFile = token },
-		"exec": func(c *rest.Config) {
-			c.ExecProvider = &clientcmdapi.ExecConfig{Command: plugin, APIVersion: "client.authentication.k8s.io/v1", InteractiveMode: clientcmdapi.NeverExecInteractiveMode}
-		},
-		"wrap": func(c *rest.Config) {
-			c.Wrap(func(next http.RoundTripper) http.RoundTripper {
-				return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
-					r = r.Clone(r.Context())
-					r.Header.Set("Authorization", "Bearer secret")
-					return next.RoundTrip(r)
-				})
-			})
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			a := newAPI(t, func(int) string { return widgetList(10) })
-			a.status = func(r *http.Request) (int, string) {
-				if r.Header.Get("Authorization") != "Bearer secret" {
-					return 401, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Unauthorized","code":401}`
+func TestConfigProxyIsUsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		config := server.config()
+		var calls atomic.Int32
+		config.Proxy = func(*http.Request) (*url.URL, error) {
+			calls.Add(1)
+			return nil, nil // connect directly
+		}
+		wantListAndWatch(t, server, config)
+		if calls.Load() == 0 {
+			t.Error("got no call of the config's Proxy, want at least one")
+		}
+	})
+}
+
+func TestConfigTransportIsUsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		transport := &http.Transport{
+			DialContext:       server.network.dial,
+			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
+			ForceAttemptHTTP2: true,
+		}
+		wantListAndWatch(t, server, &rest.Config{Host: server.config().Host, Transport: transport})
+	})
+}
+
+func TestConfigCanChooseHTTP1(t *testing.T) {
+	for protocol, want := range map[string]string{"http/1.1": "HTTP/1.1", "h2": "HTTP/2.0"} {
+		runInBubble(t, protocol, func(t *testing.T) {
+			server := newFakeServer(t, always(widgetList(10)))
+			config := server.config()
+			config.NextProtos = []string{protocol}
+			wantListAndWatch(t, server, config)
+			for _, r := range server.received(listRequest, watchRequest) {
+				if r.Proto != want {
+					t.Errorf("got a %s over %s, want %s", kindOf(r.Request), r.Proto, want)
 				}
-				return 0, ""
 			}
-			c := a.config()
-			set(c)
-			i := start[*Widget](t, c, widgets, Options{})
-			eventually(t, "sync", i.HasSynced)
-			a.frames <- event("ADDED", widget("a", "u", 11, validSpec))
-			eventually(t, "event", func() bool { _, err := i.Get(key("a")); return err == nil })
 		})
 	}
 }
 
-func TestConfigHTTP1(t *testing.T) {
-	a := newAPI(t, func(int) string { return widgetList(10) })
-	c := a.config()
-	c.NextProtos = []string{"http/1.1"}
-	i := start[*Widget](t, c, widgets, Options{})
-	eventually(t, "sync", i.HasSynced)
-	a.frames <- event("ADDED", widget("a", "u", 11, validSpec))
-	eventually(t, "event", func() bool { _, err := i.Get(key("a")); return err == nil })
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if p := a.requests[0].Proto; !strings.HasPrefix(p, "HTTP/1.1") {
-		t.Error(p)
+func TestConfigCredentialsAreSent(t *testing.T) {
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(tokenFile, []byte("secret"), 0o600); err != nil {
+		t.Fatal(err)
 	}
-}
+	plugin := &clientcmdapi.ExecConfig{
+		Command:         "echo",
+		Args:            []string{`{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"secret"}}`},
+		APIVersion:      "client.authentication.k8s.io/v1",
+		InteractiveMode: clientcmdapi.NeverExecInteractiveMode,
+	}
+	addHeader := func(next http.RoundTripper) http.RoundTripper {
+		return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+			r = r.Clone(r.Context())
+			r.Header.Set("Authorization", "Bearer secret")
+			return next.RoundTrip(r)
+		})
+	}
 
-func TestConfigTransport(t *testing.T) {
-	a := newAPI(t, func(int) string { return widgetList(10) })
-	c := &rest.Config{Host: a.URL, Transport: a.Client().Transport}
-	i := start[*Widget](t, c, widgets, Options{})
-	eventually(t, "sync", i.HasSynced)
-	a.frames <- event("ADDED", widget("a", "u", 11, validSpec))
-	eventually(t, "event", func() bool { _, err := i.Get(key("a")); return err == nil })
+	for name, configure := range map[string]func(*rest.Config){
+		"token":             func(c *rest.Config) { c.BearerToken = "secret" },
+		"token file":        func(c *rest.Config) { c.BearerTokenFile = tokenFile },
+		"exec plugin":       func(c *rest.Config) { c.ExecProvider = plugin },
+		"wrapped transport": func(c *rest.Config) { c.Wrap(addHeader) },
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, always(widgetList(10)))
+			config := server.config()
+			configure(config)
+			wantListAndWatch(t, server, config)
+			for _, r := range server.received(listRequest, watchRequest) {
+				if got, want := r.Header.Get("Authorization"), "Bearer secret"; got != want {
+					t.Errorf("got a %s with the authorization %q, want %q", kindOf(r.Request), got, want)
+				}
+			}
+		})
+	}
 }

@@ -30,9 +30,12 @@ func Example() {
 	}
 	informer.WaitForCacheSync(ctx, factory.Informers()...)
 
-	good, _ := lister.Deployments("prod").Get("good")
+	good, err := lister.Deployments("prod").Get("good")
+	if err != nil {
+		log.Fatal(err)
+	}
 	fmt.Println(*good.Spec.Replicas)
-	_, err := lister.Deployments("prod").Get("bad")
+	_, err = lister.Deployments("prod").Get("bad")
 	fmt.Println(err)
 	// Output:
 	// 3

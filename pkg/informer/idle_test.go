@@ -1,75 +1,41 @@
 package informer
 
 import (
-	"net/http"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 )
 
-// poison has each request over the first connection wait for ever, as behind a load balancer that has lost its backend:
-// HTTP/2 pings are answered.
-func (a *api) poison(from func(r *http.Request) bool) {
-	var mu sync.Mutex
-	dead := map[string]bool{}
-	a.status = func(r *http.Request) (int, string) {
-		mu.Lock()
-		if len(dead) == 0 && from(r) {
-			dead[r.RemoteAddr] = true
-		}
-		hangs := dead[r.RemoteAddr]
-		mu.Unlock()
-		if hangs {
-			<-r.Context().Done()
-			return 500, ""
-		}
-		return 0, ""
-	}
-}
-
-func TestConnectionDead(t *testing.T) {
-	for name, from := range map[string]func(*http.Request) bool{
-		"at the first list":  func(r *http.Request) bool { return true },
-		"at the first watch": func(r *http.Request) bool { return r.URL.Query().Get("watch") != "" },
+// The connection responds to pings, but the watch delivers nothing, not even bookmarks.
+func TestSilentWatchIsReopenedWithoutARelist(t *testing.T) {
+	for name, c := range map[string]struct {
+		options Options
+		timeout time.Duration
+	}{
+		"after 90 seconds by default": {Options{}, 90 * time.Second},
+		"after the IdleTimeout":       {Options{IdleTimeout: 20 * time.Second}, 20 * time.Second},
 	} {
-		t.Run(name, func(t *testing.T) {
-			a := newAPI(t, func(int) string { return widgetList(10) })
-			a.poison(from)
-			began := time.Now()
-			i := start[*Widget](t, a.config(), widgets, Options{IdleTimeout: 2 * time.Second})
-			eventually(t, "sync", i.HasSynced)
-			go func() { a.frames <- event("ADDED", widget("a", "u", 11, validSpec)) }()
-			eventually(t, "event", func() bool { _, err := i.Get(key("a")); return err == nil })
-			t.Log(time.Since(began), a.count(false), "lists", a.count(true), "watches")
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, always(widgetList(10, widget("a", "u", 9, validSpec))))
+			i := startWidgetInformer(t, server.config(), c.options)
+			advance(c.timeout / 2)
+			server.send(bookmark(11)) // restarts the timeout
+
+			advance(c.timeout - time.Millisecond)
+			server.wantRequests(watchRequest, 1)
+			advance(time.Millisecond + firstBackoff) // the first attempt may still pick the closed connection
+			server.wantRequests(watchRequest, 2)
+			advance(c.timeout + firstBackoff)
+			server.wantRequests(watchRequest, 3)
+			for _, r := range server.received(watchRequest)[1:] {
+				if got := r.URL.Query().Get("resourceVersion"); got != "11" {
+					t.Errorf("got a watch from resourceVersion %q, want it to resume at 11", got)
+				}
+			}
+
+			server.send(event("ADDED", widget("b", "v", 12, validSpec)))
+			i.wantObject("b", "version 12")
+			i.wantStatusError("")
+			server.wantRequests(listRequest, 1)
 		})
 	}
-}
-
-// A watch that delivers nothing, not even bookmarks, is opened again from where it had got to, and nothing is listed.
-func TestSilentWatch(t *testing.T) {
-	a := newAPI(t, func(int) string { return widgetList(10) })
-	i := start[*Widget](t, a.config(), widgets, Options{IdleTimeout: 2 * time.Second})
-	eventually(t, "sync", i.HasSynced)
-	eventually(t, "the third watch", func() bool { return a.count(true) == 3 })
-	a.frames <- event("ADDED", widget("a", "u", 11, validSpec))
-	eventually(t, "event", func() bool { _, err := i.Get(key("a")); return err == nil })
-	if n := a.relists(); n != 1 {
-		t.Error(n, "lists")
-	}
-	if err := i.requestErr(); err != nil {
-		t.Error(err)
-	}
-}
-
-// relists counts the lists that are not consistency checks.
-func (a *api) relists() (n int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, r := range a.requests {
-		if !r.URL.Query().Has("watch") && !strings.Contains(r.Header.Get("Accept"), "as=") {
-			n++
-		}
-	}
-	return n
 }

@@ -1,86 +1,84 @@
 package informer
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-func (a *api) accepts(watch bool) string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, r := range a.requests {
-		if (r.URL.Query().Get("watch") != "") == watch {
-			return r.Header.Get("Accept")
+func TestBuiltInKindPrefersProtobufAndAcceptsJSON(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const item = `{"metadata":{"name":"a","namespace":"n","resourceVersion":"9"},"data":{"k":"v"}}`
+		server := newFakeServer(t, always(listOf("v1", "ConfigMapList", 10, item)))
+		i := newTestInformer[*corev1.ConfigMap](t, server.config(), configMaps, Options{})
+		i.start()
+
+		server.wantRequests(listRequest, 1)
+		server.wantRequests(watchRequest, 1)
+		for _, r := range server.received(listRequest, watchRequest) {
+			if got := r.Header.Get("Accept"); !strings.HasPrefix(got, "application/vnd.kubernetes.protobuf") {
+				t.Errorf("got a %s that accepts %q, want protobuf first", kindOf(r.Request), got)
+			}
 		}
-	}
-	return ""
+		if got := i.mustGet("a").Data["k"]; got != "v" {
+			t.Errorf("got %q in the ConfigMap, want v", got)
+		}
+	})
 }
 
-func TestBuiltInAsProtobuf(t *testing.T) {
-	a := newAPI(t, func(int) string {
-		return `{"kind":"ConfigMapList","apiVersion":"v1","metadata":{"resourceVersion":"10"},"items":[{"metadata":{"name":"a","namespace":"n","resourceVersion":"9"},"data":{"k":"v"}}]}`
-	})
-	i := start[*corev1.ConfigMap](t, a.config(), corev1.SchemeGroupVersion.WithResource("configmaps"), Options{})
-	eventually(t, "sync", i.HasSynced)
-	eventually(t, "watch", func() bool { return a.count(true) > 0 })
-	for _, watch := range []bool{false, true} {
-		if got := a.accepts(watch); !strings.HasPrefix(got, "application/vnd.kubernetes.protobuf") {
-			t.Errorf("watch %v accepts %q", watch, got)
+func TestMetadataInformerRequestsOnlyMetadata(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		item := func(name string, version int) string {
+			metadata := fmt.Sprintf(`{"name":%q,"namespace":"n","resourceVersion":"%d"}`, name, version)
+			return `{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/v1","metadata":` + metadata + `}`
 		}
-	}
-	if o, err := i.Get(key("a")); err != nil || o.Data["k"] != "v" {
-		t.Error(o, err)
-	}
+		server := newFakeServer(t, always(listOf("meta.k8s.io/v1", "PartialObjectMetadataList", 10, item("a", 9))))
+		secrets := corev1.SchemeGroupVersion.WithResource("secrets")
+		i := newTestInformer[*metav1.PartialObjectMetadata](t, server.config(), secrets, Options{Namespace: "n", LabelSelector: "a=b"})
+		i.start()
+
+		i.wantObject("a", "version 9")
+		server.send(event("ADDED", item("b", 11)), event("DELETED", item("a", 12)))
+		i.wantObject("a", notFound)
+		i.wantObject("b", "version 11")
+
+		for _, r := range server.received(listRequest, metadataListRequest, watchRequest) {
+			if got := r.Header.Get("Accept"); !strings.Contains(got, "as=PartialObjectMetadata") {
+				t.Errorf("got a %s that accepts %q, want PartialObjectMetadata", kindOf(r.Request), got)
+			}
+			if r.URL.Path != "/api/v1/namespaces/n/secrets" || r.URL.Query().Get("labelSelector") != "a=b" {
+				t.Errorf("got a request for %s, want the secrets in n with the label a=b", r.URL)
+			}
+		}
+	})
 }
 
-func TestMetadataOnly(t *testing.T) {
-	a := newAPI(t, func(int) string {
-		return `{"kind":"PartialObjectMetadataList","apiVersion":"meta.k8s.io/v1","metadata":{"resourceVersion":"10"},"items":[{"metadata":{"name":"a","namespace":"n","resourceVersion":"9"}}]}`
-	})
-	i := start[*metav1.PartialObjectMetadata](t, a.config(), corev1.SchemeGroupVersion.WithResource("secrets"), Options{Namespace: "n", LabelSelector: "a=b"})
-	eventually(t, "sync", i.HasSynced)
-	a.frames <- event("ADDED", `{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/v1","metadata":{"name":"b","namespace":"n","resourceVersion":"11"}}`)
-	eventually(t, "both", func() bool {
-		_, a := i.Get(key("a"))
-		_, b := i.Get(key("b"))
-		return a == nil && b == nil
-	})
-	a.frames <- event("DELETED", `{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/v1","metadata":{"name":"a","namespace":"n","resourceVersion":"12"}}`)
-	eventually(t, "deleted", func() bool { _, err := i.Get(key("a")); return apierrors.IsNotFound(err) })
-	for _, watch := range []bool{false, true} {
-		if got := a.accepts(watch); !strings.Contains(got, "as=PartialObjectMetadata") {
-			t.Errorf("watch %v accepts %q", watch, got)
-		}
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, r := range a.requests {
-		if r.URL.Path != "/api/v1/namespaces/n/secrets" || r.URL.Query().Get("labelSelector") != "a=b" {
-			t.Error(r.URL)
-		}
-	}
-}
+func TestUnstructuredObjectsHaveTheirKindAndIntegers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// Items in the list of a built-in kind do not name their kind.
+		const listed = `{"metadata":{"name":"listed","namespace":"n","resourceVersion":"9"},"spec":{"replicas":3}}`
+		const watched = `{"kind":"Deployment","apiVersion":"apps/v1",` +
+			`"metadata":{"name":"watched","namespace":"n","resourceVersion":"11"},"spec":{"replicas":3}}`
+		server := newFakeServer(t, always(listOf("apps/v1", "DeploymentList", 10, listed)))
+		deployments := appsv1.SchemeGroupVersion.WithResource("deployments")
+		i := newTestInformer[*unstructured.Unstructured](t, server.config(), deployments, Options{})
+		i.start()
+		server.send(event("ADDED", watched))
 
-func TestUnstructured(t *testing.T) {
-	a := newAPI(t, func(int) string {
-		return `{"kind":"DeploymentList","apiVersion":"apps/v1","metadata":{"resourceVersion":"10"},"items":[{"metadata":{"name":"a","namespace":"n","resourceVersion":"9"},"spec":{"replicas":3}}]}`
-	})
-	i := start[*unstructured.Unstructured](t, a.config(), appsv1.SchemeGroupVersion.WithResource("deployments"), Options{})
-	eventually(t, "sync", i.HasSynced)
-	a.frames <- event("ADDED", `{"kind":"Deployment","apiVersion":"apps/v1","metadata":{"name":"b","namespace":"n","resourceVersion":"11"},"spec":{"replicas":3}}`)
-	for _, name := range []string{"a", "b"} {
-		var o *unstructured.Unstructured
-		eventually(t, name, func() (ok bool) { var err error; o, err = i.Get(key(name)); return err == nil })
-		n, _, err := unstructured.NestedInt64(o.Object, "spec", "replicas")
-		if o.GroupVersionKind() != (schema.GroupVersionKind{Group: "apps", Version: "v1", Kind: "Deployment"}) || n != 3 || err != nil {
-			t.Error(o, err)
+		for _, name := range []string{"listed", "watched"} {
+			o := i.mustGet(name)
+			if got, want := o.GroupVersionKind(), appsv1.SchemeGroupVersion.WithKind("Deployment"); got != want {
+				t.Errorf("%s: got the kind %v, want %v", name, got, want)
+			}
+			if got, _, err := unstructured.NestedInt64(o.Object, "spec", "replicas"); got != 3 || err != nil {
+				t.Errorf("%s: got %d replicas and the error %v, want 3", name, got, err)
+			}
 		}
-	}
+	})
 }

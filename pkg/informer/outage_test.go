@@ -1,5 +1,3 @@
-//go:build long
-
 package informer
 
 import (
@@ -8,122 +6,131 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// A CRD that is installed is noticed within half a minute, however long it was missing.
-func TestNotFound(t *testing.T) {
-	t.Parallel()
-	a := newAPI(t, func(int) string { return widgetList(10) })
-	tries := make(chan time.Time, 1000)
-	a.status = func(r *http.Request) (int, string) {
-		tries <- time.Now()
-		return 404, `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"NotFound","message":"no CRD","code":404}`
-	}
-	i := start[*Widget](t, a.config(), widgets, Options{})
-	for last, began := <-tries, time.Now(); time.Since(began) < 4*time.Minute; {
-		next := <-tries
-		t.Log(next.Sub(last))
-		if next.Sub(last) > 31*time.Second {
-			t.Error("too late")
+// outage is long enough for every backoff to reach its cap.
+const outage = 10 * time.Minute
+
+func TestMissingCRDIsNoticedSoonAfterItsInstallation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		const status = `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"NotFound","message":"no CRD","code":404}`
+		server.intercept(respondWith(http.StatusNotFound, status, listRequest))
+		i := startWidgetInformer(t, server.config(), Options{})
+
+		advance(outage)
+		wantGapsAtMost(t, maxRetryDelay, "lists", server.times(listRequest))
+		if err := i.SyncError(); !apierrors.IsNotFound(err) {
+			t.Errorf("got the sync error %v, want NotFound", err)
 		}
-		last = next
-	}
-	if !apierrors.IsNotFound(i.requestErr()) {
-		t.Error(i.requestErr())
-	}
+
+		server.intercept(nil)
+		advance(maxRetryDelay)
+		i.wantSynced()
+	})
 }
 
-// While no watch can be opened, lists keep the cache up to date.
-func TestWatchesReset(t *testing.T) {
-	t.Parallel()
-	lists := make(chan time.Time, 1000)
-	a := newAPI(t, func(int) string { lists <- time.Now(); return widgetList(10) })
-	a.status = func(r *http.Request) (int, string) {
-		if r.URL.Query().Get("watch") != "" {
-			panic(http.ErrAbortHandler)
+func TestListsContinueWhileNoWatchCanBeOpened(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		server.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+			if kindOf(r) == watchRequest {
+				panic(http.ErrAbortHandler) // resets the stream
+			}
+			return false
+		})
+		startWidgetInformer(t, server.config(), Options{})
+
+		advance(outage)
+		lists := server.times(listRequest)
+		if got, want := len(lists), int(outage/time.Minute); got < want {
+			t.Errorf("got %d lists in %v, want at least %d", got, outage, want)
 		}
-		return 0, ""
-	}
-	start[*Widget](t, a.config(), widgets, Options{})
-	for last, began := <-lists, time.Now(); time.Since(began) < 4*time.Minute; {
-		next := <-lists
-		t.Log(next.Sub(last))
-		if next.Sub(last) > time.Minute {
-			t.Error("too late")
-		}
-		last = next
-	}
+		// The watch is retried for up to 30 seconds. With unlucky jitter, the Reflector's backoff then adds almost a minute.
+		wantGapsAtMost(t, maxRetryDelay+time.Minute, "lists", lists)
+	})
 }
 
-// While nothing listens an informer that has synced tries again within half a minute. Then it lists, because etcd may have
-// been restored.
-func TestRefused(t *testing.T) {
-	t.Parallel()
-	a := newAPI(t, func(int) string { return widgetList(10) })
-	c := a.config()
-	var mu sync.Mutex
-	var tries []time.Time
-	down := false
-	c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+// The relist is needed because etcd may have been restored from a backup during the outage.
+func TestInformerRetriesAndRelistsAfterRefusedConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		down := time.Now().Add(time.Minute)
+		up := down.Add(outage)
+		var mu sync.Mutex
+		var refused []time.Time
+		config := server.config()
+		config.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if now := time.Now(); now.Before(down) || now.After(up) {
+				return server.network.dial(ctx, network, address)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			refused = append(refused, time.Now())
+			return nil, errConnectionRefused
+		}
+		// Consistency checks connect too, and would fill the gaps between the retries.
+		i := startWidgetInformer(t, config, Options{ConsistencyCheckInterval: 24 * time.Hour})
+		i.wantSynced()
+
+		advance(time.Until(down))
+		server.server.CloseClientConnections()
+		advance(time.Until(up))
 		mu.Lock()
-		defer mu.Unlock()
-		if down {
-			tries = append(tries, time.Now())
-			address = "127.0.0.1:1" // nobody is there
-		}
-		return (&net.Dialer{}).DialContext(ctx, network, address)
-	}
-	i := start[*Widget](t, c, widgets, Options{})
-	eventually(t, "sync", i.HasSynced)
-	time.Sleep(2 * time.Second)
-	mu.Lock()
-	down = true
-	mu.Unlock()
-	a.CloseClientConnections()
-	time.Sleep(4 * time.Minute)
-	mu.Lock()
-	down = false
-	for n := range tries[1:] {
-		gap := tries[n+1].Sub(tries[n]).Round(time.Second / 10)
-		t.Log(gap)
-		if gap > 31*time.Second {
-			t.Error("too late")
-		}
-	}
-	mu.Unlock()
-	go func() { a.frames <- event("ADDED", widget("a", "u", 11, validSpec)) }()
-	began := time.Now()
-	for ; time.Since(began) < time.Minute; time.Sleep(10 * time.Millisecond) {
-		if _, err := i.Get(key("a")); err == nil {
-			break
-		}
-	}
-	t.Log("back after", time.Since(began))
-	if a.count(false) < 2 {
-		t.Error("it has not listed again")
+		attempts := refused
+		mu.Unlock()
+		wantGapsAtMost(t, maxRetryDelay, "attempts to connect", attempts)
+
+		advance(maxRetryDelay)
+		server.wantRequests(listRequest, 2)
+		server.send(event("ADDED", widget("a", "u", 11, validSpec)))
+		i.wantObject("a", "version 11")
+	})
+}
+
+func TestRelistsAreSteadyAndReportedWhileWatchesFail(t *testing.T) {
+	for name, failWatch := range map[string]interceptor{
+		"ends at once": respondWith(http.StatusOK, "", watchRequest),
+		"error event":  respondWith(http.StatusOK, expiredEvent, watchRequest),
+		"error page":   respondWith(http.StatusOK, "<html>", watchRequest),
+		"gone":         respondWith(http.StatusGone, "", watchRequest),
+		"forbidden":    respondWith(http.StatusForbidden, "", watchRequest),
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, always(widgetList(10)))
+			server.intercept(failWatch)
+			i := startWidgetInformer(t, server.config(), Options{})
+
+			advance(outage)
+			server.wantRequests(listRequest, 1+int(outage/pollInterval))
+			wantGapsAtMost(t, pollInterval, "lists", server.times(listRequest))
+			if i.Status().Error == "" {
+				t.Error("got no status error, want the cache reported as stale")
+			}
+		})
 	}
 }
 
-// The connections of an informer that has ended are closed after a while.
-func TestConnectionsClose(t *testing.T) {
-	t.Parallel()
-	a := newAPI(t, func(int) string { return widgetList(10) })
-	i, err := New[*Widget](a.config(), widgets, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	go i.RunWithContext(ctx)
-	eventually(t, "sync", i.HasSynced)
-	cancel()
-	if a.open.Load() == 0 {
-		t.Error("none was open")
-	}
-	time.Sleep(100 * time.Second)
-	if n := a.open.Load(); n != 0 {
-		t.Error(n, "are open")
-	}
+func TestFailingWatchesAreReportedEvenIfListsAreSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		server.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+			if kindOf(r) == watchRequest {
+				return true // it ends at once
+			}
+			select {
+			case <-r.Context().Done():
+			case <-time.After(pollInterval + time.Second):
+			}
+			return false
+		})
+		i := startWidgetInformer(t, server.config(), Options{})
+
+		advance(3 * time.Minute)
+		i.wantStatusError(missesEvents)
+	})
 }

@@ -2,53 +2,138 @@ package informer
 
 import (
 	"errors"
+	"maps"
+	"slices"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"k8s.io/client-go/tools/cache"
 )
 
-// However the fix arrives, Get goes from the error straight to the fixed version, before handlers are notified.
-func TestUndecodableIsFixed(t *testing.T) {
+func TestUndecodableObjectHoldsUpOnlyItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("bad", "b", 8, invalidSpec), widget("good", "g", 9, validSpec))))
+		i := startWidgetInformer(t, server.config(), Options{})
+		events := i.recordEvents()
+		i.wantSynced()
+		i.wantObject("good", "version 9")
+		events.want("add good")
+
+		server.send(event("MODIFIED", widget("bad", "b", 11, invalidSpec)), event("MODIFIED", widget("good", "g", 12, validSpec)))
+		i.wantObject("good", "version 12")
+		events.want("update good")
+		server.wantRequests(watchRequest, 1)
+		i.wantStatusError("")
+
+		got := slices.Collect(maps.Keys(i.Status().Undecodable))
+		if want := []cache.ObjectName{key("bad")}; !slices.Equal(got, want) {
+			t.Errorf("got the undecodable objects %v in the status, want %v", got, want)
+		}
+		_, err := i.get("bad")
+		undecodable, ok := errors.AsType[*UndecodableError](err)
+		if !ok {
+			t.Fatalf("Get: got the error %v, want an UndecodableError", err)
+		}
+		const wantFix = `kubectl patch widgets bad --namespace=n --type=json ` +
+			`-p '[{"op":"replace","path":"/spec/timeout","value":"<value>"}]'`
+		if got := undecodable.Fix("widgets"); got != wantFix {
+			t.Errorf("got the command %s, want %s", got, wantFix)
+		}
+	})
+}
+
+// Get never falls back to the last good version on the way, and has the fix by the time that a handler receives it.
+func TestGetGoesFromUndecodableStraightToFixed(t *testing.T) {
+	const fixedSpec = `{"timeout":"7s"}`
 	for name, c := range map[string]struct {
-		frame   string
-		version int
+		frame, relist, want string
 	}{
-		"watch":         {event("MODIFIED", widget("a", "u", 12, `{"timeout":"7s"}`)), 12},
-		"list":          {expired, 12},
-		"etcd restored": {expired, 3},
+		"by the watch": {
+			frame: event("MODIFIED", widget("a", "u", 12, fixedSpec)),
+			want:  "version 12",
+		},
+		"by a relist": {
+			frame:  expiredEvent,
+			relist: widgetList(12, widget("a", "u", 12, fixedSpec)),
+			want:   "version 12",
+		},
+		"by a restore of etcd": {
+			frame:  expiredEvent,
+			relist: widgetList(3, widget("a", "u", 3, fixedSpec)),
+			want:   "version 3",
+		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a := newAPI(t, func(n int) string {
-				if n == 1 {
-					return widgetList(10, widget("a", "u", 9, validSpec))
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, firstThen(widgetList(10, widget("a", "u", 9, validSpec)), c.relist))
+			i := newTestInformer[*Widget](t, server.config(), widgets, Options{})
+			reads := &recorder{t: t}
+			// client-go's own transform runs after the decoder, and before the store is updated.
+			err := i.sharedIndexInformer.SetTransform(func(o any) (any, error) {
+				if i.HasSynced() {
+					reads.record("before the store: " + i.describe("a"))
 				}
-				return widgetList(c.version, widget("a", "u", c.version, `{"timeout":"7s"}`))
-			})
-			informer, _ := New[*Widget](a.config(), widgets, Options{})
-			i := typed[*Widget]{informer}
-			_ = i.sharedIndexInformer.SetTransform(func(o any) (any, error) { // between the decoder and the store
-				time.Sleep(100 * time.Millisecond)
 				return o, nil
 			})
-			seen := make(chan error, 10)
-			i.onChange(func(key cache.ObjectName) { _, err := i.Get(key); seen <- err })
-			go i.RunWithContext(t.Context())
-			<-seen
-			a.frames <- event("MODIFIED", widget("a", "u", 11, invalidSpec))
-			<-seen
-			a.frames <- c.frame
-			eventually(t, "the fix", func() bool {
-				o, err := i.Get(key("a"))
-				if err == nil && o.ResourceVersion == "9" || err != nil && !errors.As(err, new(*UndecodableError)) {
-					t.Fatal(o, err)
-				}
-				return err == nil
+			if err != nil {
+				t.Fatal(err)
+			}
+			i.addHandler(cache.TypedResourceEventHandlerFuncs[*Widget]{
+				UpdateFunc: func(_, _ *Widget) { reads.record("in the handler: " + i.describe("a")) },
 			})
-			if err := <-seen; err != nil || len(i.Status().Undecodable) > 0 {
-				t.Error(err, i.Status())
+			i.start()
+
+			server.send(event("MODIFIED", widget("a", "u", 11, invalidSpec)))
+			reads.want("before the store: version 9", "in the handler: undecodable version 11")
+			server.send(c.frame)
+			advance(firstBackoff)
+			reads.want("before the store: undecodable version 11", "in the handler: "+c.want)
+			if got := i.Status().Undecodable; len(got) > 0 {
+				t.Errorf("got the undecodable objects %v in the status, want none", got)
 			}
 		})
 	}
+}
+
+func TestRelistReportsDeletionOfUndecodableObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, firstThen(widgetList(10, widget("a", "u", 9, invalidSpec)), widgetList(20)))
+		i := startWidgetInformer(t, server.config(), Options{NotifyUndecodable: true})
+		events := i.recordEvents()
+		events.want("add a")
+
+		server.expireWatch()
+		events.want("delete a")
+		i.wantObject("a", notFound)
+	})
+}
+
+func TestLastGoodVersionDoesNotPassToARecreatedObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("a", "u1", 9, validSpec))))
+		i := startWidgetInformer(t, server.config(), Options{})
+		events := &recorder{t: t}
+		i.addHandler(cache.TypedResourceEventHandlerFuncs[*Widget]{
+			AddFunc:    func(o *Widget) { events.record("add " + string(o.UID)) },
+			UpdateFunc: func(_, o *Widget) { events.record("update " + string(o.UID)) },
+			DeleteFunc: func(o cache.DeletedObject[*Widget]) { events.record("delete " + string(o.OptionalObj.UID)) },
+		})
+		events.want("add u1")
+
+		server.send(event("MODIFIED", widget("a", "u1", 11, invalidSpec)))
+		events.want("update u1")
+		server.send(event("DELETED", widget("a", "u1", 12, invalidSpec)))
+		events.want("delete u1")
+
+		server.send(event("ADDED", widget("a", "u2", 13, invalidSpec)))
+		events.want()
+		server.send(event("MODIFIED", widget("a", "u2", 14, validSpec)))
+		events.want("add u2")
+		server.send(event("MODIFIED", widget("a", "u2", 15, invalidSpec)))
+		events.want("update u2")
+
+		server.send(event("ADDED", widget("a", "u3", 17, invalidSpec))) // the deletion of u2 was lost
+		events.want("delete u2")
+		server.send(event("MODIFIED", widget("a", "u3", 18, validSpec)))
+		events.want("add u3")
+	})
 }

@@ -1,0 +1,128 @@
+package informer
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/hack/poll"
+)
+
+// An informer may have to close its connection, which must not end the watches of others.
+//
+// This test needs sockets: client-go never shares connections between clients whose config has a Dial function.
+func TestInformersOfOneConfigShareNoConnection(t *testing.T) {
+	var mu sync.Mutex
+	var watchers []string // the client's address, for each watch
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if kindOf(r) != watchRequest {
+			fmt.Fprint(w, widgetList(10))
+			return
+		}
+		mu.Lock()
+		watchers = append(watchers, r.RemoteAddr)
+		mu.Unlock()
+		w.(http.Flusher).Flush()
+		<-r.Context().Done()
+	}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+
+	const informers = 3
+	config := &rest.Config{Host: server.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}
+	for n := range informers {
+		i := newTestInformer[*Widget](t, config, widgets, Options{})
+		running.Go(func() { i.RunWithContext(logToTest(t.Context(), t)) })
+		poll.Eventually(t, "the informer's watch", func() error {
+			mu.Lock()
+			defer mu.Unlock()
+			if len(watchers) <= n {
+				return fmt.Errorf("got %d watches, want %d", len(watchers), n+1)
+			}
+			return nil
+		})
+	}
+
+	mu.Lock()
+	defer mu.Unlock()
+	if got := sets.New(watchers...).Len(); got != informers {
+		t.Errorf("got watches on %d connections, want %d", got, informers)
+	}
+}
+
+func TestNamespacesShareAConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		var namespaces []string
+		for n := range 100 {
+			namespaces = append(namespaces, fmt.Sprint("team-", n))
+		}
+		f := NewFactory(server.config(), namespaces...)
+		Namespaced[*Widget](f, widgets, Options{})
+		if err := f.Start(logToTest(t.Context(), t)); err != nil {
+			t.Fatal(err)
+		}
+		advance(firstBackoff)
+
+		server.wantRequests(watchRequest, len(namespaces))
+		// Go opens another connection while it does not know yet how many streams the first one allows.
+		if got := server.openConnections.Load(); got > 3 {
+			t.Errorf("got %d open connections, want at most 3", got)
+		}
+	})
+}
+
+func TestConnectionOfStoppedInformerCloses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		i := newTestInformer[*Widget](t, server.config(), widgets, Options{})
+		ctx, cancel := context.WithCancel(logToTest(t.Context(), t))
+		defer cancel()
+		go i.RunWithContext(ctx)
+		synctest.Wait()
+		if got := server.openConnections.Load(); got != 1 {
+			t.Fatalf("got %d open connections while the informer runs, want 1", got)
+		}
+
+		cancel()
+		advance(100 * time.Second) // client-go closes idle connections after 90 seconds
+		if got := server.openConnections.Load(); got != 0 {
+			t.Errorf("got %d open connections after the informer has stopped, want 0", got)
+		}
+	})
+}
+
+// A load balancer that has lost its backend still responds to HTTP/2 pings, so Go would use that connection forever.
+func TestDeadConnectionIsReplaced(t *testing.T) {
+	for _, first := range []requestKind{listRequest, watchRequest} {
+		runInBubble(t, fmt.Sprint("from the first ", first), func(t *testing.T) {
+			server := newFakeServer(t, always(widgetList(10)))
+			server.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+				since := server.received(first)
+				isDead := len(since) > 0 && r.RemoteAddr == since[0].RemoteAddr
+				if isDead {
+					<-r.Context().Done()
+				}
+				return isDead
+			})
+			i := startWidgetInformer(t, server.config(), Options{})
+
+			advance(idleTimeout + firstBackoff)
+			i.wantSynced()
+			server.wantRequests(first, 2)
+			server.send(event("ADDED", widget("a", "u", 11, validSpec)))
+			i.wantObject("a", "version 11")
+		})
+	}
+}

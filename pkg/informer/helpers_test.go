@@ -1,0 +1,258 @@
+package informer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
+)
+
+func TestMain(m *testing.M) {
+	// client-go's default handlers sleep until a global timestamp has passed, which is decades ahead of a fake clock.
+	utilruntime.ErrorHandlers = []utilruntime.ErrorHandler{
+		func(ctx context.Context, err error, message string, keysAndValues ...any) {
+			klog.FromContext(ctx).Error(err, message, keysAndValues...)
+		},
+	}
+	os.Exit(m.Run())
+}
+
+// The limits that the documentation promises.
+const (
+	maxTextLength = 512
+	idleTimeout   = 90 * time.Second
+	checkInterval = 5 * time.Minute
+	pollInterval  = 30 * time.Second
+	maxRetryDelay = 30 * time.Second
+)
+
+// Upper bounds of delays that have jitter.
+const (
+	// firstBackoff bounds the delay before the first retry of a request, and before the Reflector's first relist.
+	firstBackoff = 2 * time.Second
+	// checkDuration bounds the time from the start of a consistency check to the relist that it forces.
+	checkDuration = 10*time.Second + firstBackoff
+)
+
+// runInBubble runs a subtest on a fake clock.
+func runInBubble(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+}
+
+// advance moves the fake clock, and returns when all that was due has happened.
+func advance(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+// wantGapsAtMost checks the time between attempts, and since the last one.
+func wantGapsAtMost(t *testing.T, limit time.Duration, what string, times []time.Time) {
+	t.Helper()
+	if len(times) == 0 {
+		t.Fatalf("got no %s, want them at most %v apart", what, limit)
+	}
+	times = append(times, time.Now())
+	for n := 1; n < len(times); n++ {
+		if gap := times[n].Sub(times[n-1]); gap > limit {
+			t.Errorf("got a gap of %v after number %d of the %s, want at most %v", gap, n, what, limit)
+		}
+	}
+}
+
+var (
+	widgets    = schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "widgets"}
+	configMaps = corev1.SchemeGroupVersion.WithResource("configmaps")
+)
+
+const (
+	validSpec   = `{"timeout":"5s"}`
+	invalidSpec = `{"timeout":"5 minutes"}`
+)
+
+var expiredEvent = event("ERROR", `{"kind":"Status","status":"Failure","reason":"Expired","code":410}`)
+
+// widget returns a Widget in the namespace "n", as JSON.
+func widget(name, uid string, version int, spec string) string {
+	const metadata = `{"name":%q,"namespace":"n","uid":%q,"resourceVersion":"%d","managedFields":[{"manager":"m"}]}`
+	return fmt.Sprintf(`{"apiVersion":"example.com/v1","kind":"Widget","metadata":`+metadata+`,"spec":%s}`, name, uid, version, spec)
+}
+
+func widgetList(version int, items ...string) string {
+	return listOf("example.com/v1", "WidgetList", version, items...)
+}
+
+func listOf(apiVersion, kind string, version int, items ...string) string {
+	const format = `{"apiVersion":%q,"kind":%q,"metadata":{"resourceVersion":"%d"},"items":[%s]}`
+	return fmt.Sprintf(format, apiVersion, kind, version, strings.Join(items, ","))
+}
+
+// event returns one frame of a watch.
+func event(eventType, object string) string {
+	return fmt.Sprintf(`{"type":%q,"object":%s}`+"\n", eventType, object)
+}
+
+func bookmark(version int) string { return event("BOOKMARK", widget("", "", version, "{}")) }
+
+func objectMeta(namespace, name, version string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: namespace, Name: name, ResourceVersion: version}
+}
+
+func configMap(namespace, name, version string) *corev1.ConfigMap {
+	return &corev1.ConfigMap{ObjectMeta: objectMeta(namespace, name, version), Data: map[string]string{"a": "b"}}
+}
+
+func key(name string) cache.ObjectName { return cache.NewObjectName("n", name) }
+
+// logToTest returns a context whose log is shown only if the test fails, or with -v.
+func logToTest(ctx context.Context, t *testing.T) context.Context {
+	return klog.NewContext(ctx, ktesting.NewLogger(t, ktesting.NewConfig(ktesting.Verbosity(0))))
+}
+
+// testInformer reads an Informer as generated code does, and has assertions about it.
+type testInformer[T Type] struct {
+	*Informer
+	t *testing.T
+}
+
+func newTestInformer[T Type](t *testing.T, config *rest.Config, resource schema.GroupVersionResource, o Options) testInformer[T] {
+	t.Helper()
+	i, err := New[T](config, resource, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return testInformer[T]{Informer: i, t: t}
+}
+
+// startWidgetInformer returns an informer that has got as far as it can without time passing.
+func startWidgetInformer(t *testing.T, config *rest.Config, o Options) testInformer[*Widget] {
+	t.Helper()
+	i := newTestInformer[*Widget](t, config, widgets, o)
+	i.start()
+	return i
+}
+
+// start runs the informer until the test ends. It returns when the informer has got as far as it can without time passing.
+func (i testInformer[T]) start() {
+	go i.RunWithContext(logToTest(i.t.Context(), i.t))
+	synctest.Wait()
+}
+
+func (i testInformer[T]) get(name string) (T, error) {
+	shared := &Shared[T]{indexer: indexer{i.Informer}}
+	return shared.Get(key(name))
+}
+
+func (i testInformer[T]) mustGet(name string) T {
+	i.t.Helper()
+	o, err := i.get(name)
+	if err != nil {
+		i.t.Fatalf("Get(%q): got the error %q, want the object", name, err)
+	}
+	return o
+}
+
+const notFound = "not found"
+
+// describe says what a lister returns for an object: "version 9", "undecodable version 9", notFound or another error.
+func (i testInformer[T]) describe(name string) string {
+	o, err := i.get(name)
+	if undecodable, ok := errors.AsType[*UndecodableError](err); ok {
+		return "undecodable version " + undecodable.ResourceVersion
+	}
+	if apierrors.IsNotFound(err) {
+		return notFound
+	}
+	if err != nil {
+		return "error: " + err.Error()
+	}
+	return "version " + o.GetResourceVersion()
+}
+
+// wantObject compares with the result of describe.
+func (i testInformer[T]) wantObject(name, want string) {
+	i.t.Helper()
+	if got := i.describe(name); got != want {
+		i.t.Fatalf("Get(%q): got %q, want %q", name, got, want)
+	}
+}
+
+func (i testInformer[T]) wantSynced() {
+	i.t.Helper()
+	if !i.HasSynced() {
+		i.t.Fatalf("got the sync error %q, want a cache that has synced", i.SyncError())
+	}
+}
+
+func (i testInformer[T]) wantResourceVersion(want string) {
+	i.t.Helper()
+	if got := i.LastSyncResourceVersion(); got != want {
+		i.t.Fatalf("got the Reflector at resourceVersion %q, want %q", got, want)
+	}
+}
+
+func (i testInformer[T]) wantStatusError(want string) {
+	i.t.Helper()
+	if got := i.Status().Error; got != want {
+		i.t.Fatalf("got the status error %q, want %q", got, want)
+	}
+}
+
+func (i testInformer[T]) addHandler(handler cache.TypedResourceEventHandlerFuncs[T]) {
+	i.t.Helper()
+	if _, err := cache.NewTypedSharedIndexInformer[T](i).AddTypedEventHandler(handler); err != nil {
+		i.t.Fatal(err)
+	}
+}
+
+// recordEvents adds a handler that records lines such as "add a", "update a" and "delete a".
+func (i testInformer[T]) recordEvents() *recorder {
+	i.t.Helper()
+	events := &recorder{t: i.t}
+	i.addHandler(cache.TypedResourceEventHandlerFuncs[T]{
+		AddFunc:    func(o T) { events.record("add " + o.GetName()) },
+		UpdateFunc: func(_, o T) { events.record("update " + o.GetName()) },
+		DeleteFunc: func(o cache.DeletedObject[T]) { events.record("delete " + o.GetName()) },
+	})
+	return events
+}
+
+// recorder collects what callbacks have received.
+type recorder struct {
+	t     *testing.T
+	mu    sync.Mutex
+	lines []string
+}
+
+func (r *recorder) record(line string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lines = append(r.lines, line)
+}
+
+// want compares what was recorded since its last call.
+func (r *recorder) want(want ...string) {
+	r.t.Helper()
+	synctest.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if diff := cmp.Diff(want, r.lines); diff != "" {
+		r.t.Fatalf("callbacks have received (-want +got):\n%s", diff)
+	}
+	r.lines = nil
+}
