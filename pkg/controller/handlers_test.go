@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -10,60 +9,112 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// enqueued returns what a handler enqueues for an update.
-func enqueued(handler func(*Queue) cache.ResourceEventHandler, update func(*metav1.ObjectMeta)) string {
-	q := NewQueue("x", Options{})
-	defer q.ShutDown()
-	before := metav1.ObjectMeta{Namespace: "a", Name: "x", Generation: 1, ResourceVersion: "5"}
-	after := before
-	after.ResourceVersion = "6"
-	update(&after)
-	handler(q).OnUpdate(&before, &after)
+var ownerKind = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Foo"}
+
+// enqueued returns the keys in q with their priorities, such as "a/web High".
+func enqueued(q *Queue) string {
 	var keys []string
 	for _, e := range q.Entries() {
-		keys = append(keys, fmt.Sprint(e.Key, " ", e.Priority))
+		keys = append(keys, e.Key.String()+" "+e.Priority.String())
 	}
 	return strings.Join(keys, ", ")
 }
 
-func TestHandlers(t *testing.T) {
-	type meta = metav1.ObjectMeta
-	kind := schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Foo"}
-	owners := cache.NewStore(cache.MetaNamespaceKeyFunc)
-	_ = owners.Replace([]any{&meta{Namespace: "a", Name: "namespaced"}, &meta{Name: "cluster"}}, "")
-	ownedBy := func(name string, kind schema.GroupVersionKind) func(*meta) {
-		return func(o *meta) {
-			o.OwnerReferences = append(o.OwnerReferences, *metav1.NewControllerRef(&meta{Name: name}, kind))
-		}
-	}
-	self := (*Queue).EnqueueSelf
-	owner := func(q *Queue) cache.ResourceEventHandler { return q.EnqueueOwner(kind, owners) }
-	fragile := func(q *Queue) cache.ResourceEventHandler {
-		return q.Enqueue(func(o metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Name: o.GetFinalizers()[0]}} })
-	}
-	for _, c := range []struct{ reason, got, want string }{
-		{"a status update", enqueued(self, func(*meta) {}), ""},
-		{"a new spec", enqueued(self, func(o *meta) { o.Generation++ }), "a/x High"},
-		{"a resync", enqueued(self, func(o *meta) { o.ResourceVersion = "5" }), "a/x Low"},
-		{"a restore of etcd", enqueued(self, func(o *meta) { o.ResourceVersion = "4" }), "a/x High"},
-		{"a new owner reference", enqueued(self, ownedBy("o", kind)), "a/x High"},
-		{"a deletion", enqueued(self, func(o *meta) { o.DeletionTimestamp = new(metav1.Now()) }), "a/x High"},
-		{"an owner with another name", enqueued(owner, ownedBy("namespaced", kind)), "a/namespaced Normal"},
-		{"a cluster-scoped owner", enqueued(owner, ownedBy("cluster", kind)), "cluster Normal"},
-		{"an owner of another kind", enqueued(owner, ownedBy("cluster", kind.GroupVersion().WithKind("Bar"))), ""},
-		{"the fix for an object that caused a panic", enqueued(fragile, func(o *meta) { o.Finalizers = []string{"f"} }), "f Normal"},
-	} {
-		if c.got != c.want {
-			t.Errorf("%s: enqueued %q, want %q", c.reason, c.got, c.want)
-		}
+// sendUpdate passes an update of the object a/web to a handler. The resourceVersion goes from 5 to 6, and change makes
+// any other difference.
+func sendUpdate(handler cache.ResourceEventHandler, change func(*metav1.ObjectMeta)) {
+	before := metav1.ObjectMeta{Namespace: "a", Name: "web", UID: "first", Generation: 1, ResourceVersion: "5"}
+	after := before
+	after.ResourceVersion = "6"
+	change(&after)
+	handler.OnUpdate(&before, &after)
+}
+
+func setOwner(kind schema.GroupVersionKind, name string) func(*metav1.ObjectMeta) {
+	return func(o *metav1.ObjectMeta) {
+		o.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(&metav1.ObjectMeta{Name: name}, kind)}
 	}
 }
 
-func TestUnknownIndex(t *testing.T) {
-	q := NewQueue("x", Options{})
-	defer q.ShutDown()
-	q.EnqueueByIndex(cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{"secret": cache.MetaNamespaceIndexFunc}), "secert")
-	if err := q.Run(t.Context(), nil); err == nil || !strings.Contains(err.Error(), `index "secert" does not exist: add it, or use one of ["secret"]`) {
-		t.Error(err)
+func TestEnqueueSelfIgnoresOnlyStatusUpdates(t *testing.T) {
+	tests := []struct {
+		name   string
+		change func(*metav1.ObjectMeta)
+		want   string
+	}{
+		{"status update", func(*metav1.ObjectMeta) {}, ""},
+		{"new spec", func(o *metav1.ObjectMeta) { o.Generation++ }, "a/web High"},
+		{"resync", func(o *metav1.ObjectMeta) { o.ResourceVersion = "5" }, "a/web Low"},
+		{"restore of etcd", func(o *metav1.ObjectMeta) { o.ResourceVersion = "4" }, "a/web High"},
+		{"new owner reference", setOwner(ownerKind, "owner"), "a/web High"},
+		{"deletion", func(o *metav1.ObjectMeta) { o.DeletionTimestamp = new(metav1.Now()) }, "a/web High"},
+		// After a relist, an informer reports an object that was deleted and created again as an update.
+		{"recreated object", func(o *metav1.ObjectMeta) { o.UID = "second" }, "a/web High"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			q := newQueue(t, Options{})
+
+			sendUpdate(q.EnqueueSelf(), test.change)
+
+			if got := enqueued(q); got != test.want {
+				t.Errorf("enqueued %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestEnqueueOwnerFollowsTheControllerReference(t *testing.T) {
+	owners := cache.NewStore(cache.MetaNamespaceKeyFunc)
+	for _, owner := range []*metav1.ObjectMeta{{Namespace: "a", Name: "namespaced"}, {Name: "cluster-scoped"}} {
+		if err := owners.Add(owner); err != nil {
+			t.Fatal(err)
+		}
+	}
+	tests := []struct {
+		name   string
+		change func(*metav1.ObjectMeta)
+		want   string
+	}{
+		{"namespaced owner", setOwner(ownerKind, "namespaced"), "a/namespaced Normal"},
+		{"cluster-scoped owner", setOwner(ownerKind, "cluster-scoped"), "cluster-scoped Normal"},
+		{"owner of another kind", setOwner(ownerKind.GroupVersion().WithKind("Bar"), "cluster-scoped"), ""},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			q := newQueue(t, Options{})
+
+			sendUpdate(q.EnqueueOwner(ownerKind, owners), test.change)
+
+			if got := enqueued(q); got != test.want {
+				t.Errorf("enqueued %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestEnqueueKeepsTheUpdateThatFixesAPanickingObject(t *testing.T) {
+	q := newQueue(t, Options{})
+	handler := q.Enqueue(func(o metav1.Object) []cache.ObjectName {
+		return []cache.ObjectName{{Name: o.GetFinalizers()[0]}} // panics for the old version
+	})
+
+	sendUpdate(handler, func(o *metav1.ObjectMeta) { o.Finalizers = []string{"fixed"} })
+
+	if got, want := enqueued(q), "fixed Normal"; got != want {
+		t.Errorf("enqueued %q, want %q", got, want)
+	}
+}
+
+func TestRunRejectsAnUnknownIndex(t *testing.T) {
+	q := newQueue(t, Options{})
+	indexer := cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{"secret": cache.MetaNamespaceIndexFunc})
+	q.EnqueueByIndex(indexer, "configmap")
+
+	err := q.Run(t.Context(), returning(nil))
+
+	const want = `index "configmap" does not exist: add it, or use one of ["secret"]`
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("Run returned %v, want an error with %q", err, want)
 	}
 }

@@ -2,12 +2,20 @@ package controller
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/textlogger"
 )
 
 // run runs q until the test ends, and then waits for Run to return. The clock of a synctest bubble stops with its
@@ -20,6 +28,11 @@ func run(t *testing.T, q *Queue, reconcile ReconcileFunc) {
 		}
 	})
 	t.Cleanup(running.Wait)
+}
+
+// returning returns a reconcile function that always returns err.
+func returning(err error) ReconcileFunc {
+	return func(context.Context, cache.ObjectName) (Result, error) { return Result{}, err }
 }
 
 // advance lets fake time pass, and waits for all that happens at the last instant.
@@ -70,4 +83,138 @@ func TestPanicAndTimeoutAffectOnlyTheirKey(t *testing.T) {
 			t.Errorf("got %d timeouts, want at least 2: the key is retried", got)
 		}
 	})
+}
+
+// A nil pointer is a non-nil error whose methods panic.
+func TestNilPointerErrorCountsAsPanic(t *testing.T) {
+	q := newQueue(t, Options{})
+	q.Add(key("a", "web"))
+
+	q.ProcessNextItem(t.Context(), returning((*apierrors.StatusError)(nil)))
+
+	if got := q.Recent()[0]; got.Result != ResultPanic || got.ConsecutiveFailures != 1 {
+		t.Errorf("got result %s and %d failures, want %s and 1", got.Result, got.ConsecutiveFailures, ResultPanic)
+	}
+}
+
+func TestClassifyJoinedErrors(t *testing.T) {
+	exists := apierrors.NewAlreadyExists(schema.GroupResource{}, "web")
+	transient := errors.New("connection refused")
+	tests := []struct {
+		name string
+		err  error
+		want ResultType
+	}{
+		{"only AlreadyExists", errors.Join(exists, nil), ResultBlocked},
+		{"AlreadyExists and a transient error", errors.Join(transient, exists), ResultError},
+		{"a terminal and a transient error, wrapped", fmt.Errorf("apply: %w", errors.Join(TerminalError(exists), transient)), ResultError},
+		{"all inside a terminal error", TerminalError(errors.Join(exists, transient)), ResultTerminal},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			if got := classify(test.err); got != test.want {
+				t.Errorf("classify(%q) = %s, want %s", test.err, got, test.want)
+			}
+		})
+	}
+}
+
+func TestTerminalErrorIsNotRetried(t *testing.T) {
+	terminal := TerminalError(errors.New("invalid spec"))
+	tests := []struct {
+		name        string
+		err         error
+		wantRetried bool
+	}{
+		{"alone", terminal, false},
+		{"wrapped and joined with nil", fmt.Errorf("apply: %w", errors.Join(terminal, nil)), false},
+		{"unless it is joined with a transient error", errors.Join(terminal, errors.New("update status")), true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := NewQueue("test", Options{})
+				q.Add(key("a", "web"))
+				run(t, q, returning(test.err))
+
+				advance(time.Minute)
+
+				entry := q.Entries()[0]
+				if failures := entry.Last.ConsecutiveFailures; (failures > 1) != test.wantRetried {
+					t.Errorf("got %d failures, want retried = %t", failures, test.wantRetried)
+				}
+				wantState := Idle
+				if test.wantRetried {
+					wantState = Delayed
+				}
+				if entry.State != wantState {
+					t.Errorf("got state %s, want %s", entry.State, wantState)
+				}
+			})
+		})
+	}
+}
+
+// A key that has failed is never Idle or missing on its way from the worker to its backoff.
+func TestFailedKeyGoesFromProcessingToDelayed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // on a real clock, the backoff could end before the last check
+		var q *Queue
+		var stateInCallback State
+		q = newQueue(t, Options{OnReconcile: func(Outcome) { stateInCallback = q.Entries()[0].State }})
+		q.Add(key("a", "web"))
+
+		q.ProcessNextItem(t.Context(), returning(errors.New("connection refused")))
+
+		if stateInCallback != Processing {
+			t.Errorf("got state %s during OnReconcile, want %s", stateInCallback, Processing)
+		}
+		if got := q.Entries()[0].State; got != Delayed {
+			t.Errorf("got state %s after the reconcile, want %s", got, Delayed)
+		}
+	})
+}
+
+func TestShutdownWaitsForRunningReconcilesButNotForQueuedKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue("test", Options{Workers: 1})
+		for n := range 100 {
+			q.Add(key("a", strconv.Itoa(n)))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond) // during the second reconcile
+		defer cancel()
+
+		start := time.Now()
+		err := q.Run(ctx, func(context.Context, cache.ObjectName) (Result, error) {
+			time.Sleep(time.Second)
+			return Result{}, nil
+		})
+
+		if err != nil {
+			t.Errorf("Run returned %v, want nil", err)
+		}
+		if reconciles, took := len(q.Recent()), time.Since(start); reconciles != 2 || took != 2*time.Second {
+			t.Errorf("got %d reconciles in %s, want 2 in 2s", reconciles, took)
+		}
+	})
+}
+
+func TestLoggedErrorIsBoundedAndEscaped(t *testing.T) {
+	var log strings.Builder
+	logger := textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(&log)))
+	q := newQueue(t, Options{})
+	q.Add(key("a", "web"))
+	err := errors.New("first\r\x1b[2K\nsecond" + strings.Repeat("x", 40_000))
+
+	q.ProcessNextItem(klog.NewContext(t.Context(), logger), returning(err))
+
+	got := log.String()
+	if len(got) > 10_000 {
+		t.Errorf("logged %d bytes, want at most 10,000", len(got))
+	}
+	if strings.ContainsAny(got, "\r\x1b") {
+		t.Errorf("logged %.300q, want no carriage return or escape character", got)
+	}
+	if !strings.Contains(got, "second") {
+		t.Errorf("logged %.300q, want the second line of the error too", got)
+	}
 }
