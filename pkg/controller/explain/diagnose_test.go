@@ -1,17 +1,14 @@
 package explain
 
 import (
-	"fmt"
-	"net/http/httptest"
-	"os"
-	"regexp"
-	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
@@ -19,115 +16,345 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// The cases that need an API server are in hack/system.
-func TestDiagnose(t *testing.T) {
-	failed := func(result controller.ResultType, reason string) controller.Entry {
-		return controller.Entry{State: controller.Delayed, Last: controller.Outcome{Result: result, Reason: reason, ConsecutiveFailures: 1}}
-	}
-	waits := func(reason string) controller.Entry {
-		return controller.Entry{State: controller.Delayed, Last: controller.Outcome{Result: controller.ResultRequeueAfter, Reason: reason}}
-	}
-	for _, x := range []struct {
-		conditions string // of generation 2, unless it ends with @1
-		entry      controller.Entry
-		want       string
-	}{
-		{"", controller.Entry{}, "converged at status: the controller has nothing left to do → There is nothing to do."},
-		{"", waits("a backup is running"), "progressing at queue: a backup is running → Give it time."},
-		{"", waits(""), "converged at status: the controller has nothing left to do → There is nothing to do."},
-		{"", controller.Entry{State: controller.Queued}, "progressing at queue: the controller has not reported on the latest version yet → Give it time."},
-		{"Ready=True@1", controller.Entry{}, "progressing at queue: the controller has not reported on the latest version yet → Give it time."},
-		{"Ready=True", controller.Entry{}, "converged at status: Ready is True. Run this. → There is nothing to do."},
-		{"Ready=True", waits(""), "converged at status: Ready is True. Run this. → There is nothing to do."},
-		{"Ready=False", controller.Entry{}, "blocked at status: Ready is False. Run this. → Fix the cause. The controller then continues by itself."},
-		{"Ready=Unknown", controller.Entry{}, "progressing at status: Ready is Unknown. Run this. → Give it time."},
-		{"Ready=False Progressing=True", controller.Entry{}, "progressing at status: Ready is False. Run this. → Give it time."},
-		{"Ready=False Progressing=True Degraded=True", controller.Entry{}, "blocked at status: Ready is False. Run this. → Fix the cause. The controller then continues by itself."},
+// The advice that several cases expect.
+const (
+	doNothing  = "There is nothing to do."
+	doWait     = "Give it time."
+	doFixCause = "Fix the cause. The controller then continues by itself."
+	doReadLog  = "See the controller's log."
+)
 
-		{"Ready=True", failed(controller.ResultError, "no route (e.g. down)\nand more"), "retrying at worker: no route (e.g. down)\\nand more → The controller retries with backoff. If the error persists, fix its cause."},
-		{"Ready=False Degraded=True", failed(controller.ResultError, "forbidden"), "blocked at worker: forbidden → Fix the cause. The controller then continues by itself."},
-		{"", failed(controller.ResultBlocked, "taken. Choose another name."), "blocked at worker: taken. Choose another name. → Fix the cause. The controller then continues by itself."},
-		{"Ready=False Reconciling=True", controller.Entry{}, "progressing at status: Ready is False. Run this. → Give it time."},
-		{"Ready=Unknown Stalled=True", controller.Entry{}, "blocked at status: Ready is Unknown. Run this. → Fix the cause. The controller then continues by itself."},
-		{"", failed(controller.ResultTerminal, "bad schedule"), "blocked at worker: bad schedule → The error is terminal and is not retried. Change the object to reconcile it again."},
-		{"", failed(controller.ResultPanic, "panic: x\nstack"), "broken at worker: panic: x → See the controller's log."},
-		{"", failed(controller.ResultTimeout, "too long"), "broken at worker: too long → See the controller's log."},
-		{"", controller.Entry{State: controller.Processing, Since: time.Now().Add(-time.Hour), Due: time.Now().Add(-time.Minute)},
-			"broken at worker: its reconcile ignores the deadline: running for 1h0m0s → Save /debug/pprof/goroutine?debug=2, which shows where it hangs, and restart the controller."},
-	} {
-		app := &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web", Generation: 2}}
-		for word := range strings.FieldsSeq(x.conditions) {
-			word, old := strings.CutSuffix(word, "@1")
-			kind, status, _ := strings.Cut(word, "=")
-			c := metav1.Condition{Type: kind, Status: metav1.ConditionStatus(status), Message: kind + " is " + status + ". Run this.", ObservedGeneration: 2}
-			if old {
-				c.ObservedGeneration = 1
-			}
-			app.Status.Conditions = append(app.Status.Conditions, c)
-		}
-		key := cache.MetaObjectToName(app)
-		s := &snapshot{
-			resource: "webapps",
-			watches:  []informer.Status{{Resource: "webapps", Namespace: "prod"}, {Resource: "webapps", Namespace: "test", Error: "forbidden"}},
-			entries:  map[cache.ObjectName]controller.Entry{key: x.entry},
-		}
-		f := s.diagnose(key, app, diagnosis{}).sanitized()
-		if got := string(f.Verdict) + " at " + f.Stage + ": " + f.Why + " → " + f.Do; got != x.want {
-			t.Errorf("%q, %s: %s\nwant %s", x.conditions, x.entry.Last.Reason, got, x.want)
-		}
+// checkDiagnosis compares the verdict, the stage, the cause and the advice.
+func checkDiagnosis(t *testing.T, got, want diagnosis) {
+	t.Helper()
+	if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(diagnosis{}, "Key", "Since", "Steps")); diff != "" {
+		t.Errorf("diagnosis (-want +got):\n%s", diff)
 	}
+}
+
+// diagnoseWebApp diagnoses an object whose own cache is current, while that of another namespace is not.
+func diagnoseWebApp(app *v1alpha1.WebApp, entry controller.Entry) diagnosis {
+	key := cache.MetaObjectToName(app)
+	s := &snapshot{
+		resource: "webapps",
+		watches: []informer.Status{
+			{Resource: "webapps", Namespace: app.Namespace},
+			{Resource: "webapps", Namespace: "other", Error: "forbidden"},
+		},
+		entries: map[cache.ObjectName]controller.Entry{key: entry},
+	}
+	return s.diagnose(key, app, diagnosis{}).sanitized()
+}
+
+func TestDiagnoseStatus(t *testing.T) {
+	const notReported = "the controller has not reported on the latest version yet"
+	requeued := func(reason string) controller.Entry {
+		last := controller.Outcome{Result: controller.ResultRequeueAfter, Reason: reason}
+		return controller.Entry{State: controller.Delayed, Last: last}
+	}
+	outdated := ready
+	outdated.ObservedGeneration--
+	withoutGeneration := ready
+	withoutGeneration.ObservedGeneration = 0
+	withAdvice := notReady
+	withAdvice.Message = "no pod is ready. Run this command."
+	deleted := webApp("web", ready)
+	deleted.DeletionTimestamp = new(metav1.Now())
+	deleted.Finalizers = []string{"example.com/backup"}
+
+	tests := []struct {
+		name  string
+		app   *v1alpha1.WebApp
+		entry controller.Entry
+		want  diagnosis
+	}{
+		{
+			name: "no conditions",
+			app:  webApp("web"),
+			want: diagnosis{Verdict: converged, Stage: atStatus, Why: "the controller has nothing left to do", Do: doNothing},
+		},
+		{
+			name:  "no conditions, requeued periodically",
+			app:   webApp("web"),
+			entry: requeued(""),
+			want:  diagnosis{Verdict: converged, Stage: atStatus, Why: "the controller has nothing left to do", Do: doNothing},
+		},
+		{
+			name:  "no conditions, requeued with a reason",
+			app:   webApp("web"),
+			entry: requeued("a backup is running"),
+			want:  diagnosis{Verdict: progressing, Stage: atQueue, Why: "a backup is running", Do: doWait},
+		},
+		{
+			name:  "no conditions, queued",
+			app:   webApp("web"),
+			entry: controller.Entry{State: controller.Queued},
+			want:  diagnosis{Verdict: progressing, Stage: atQueue, Why: notReported, Do: doWait},
+		},
+		{
+			name: "Ready",
+			app:  webApp("web", ready),
+			want: diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing},
+		},
+		{
+			name:  "Ready, requeued periodically",
+			app:   webApp("web", ready),
+			entry: requeued(""),
+			want:  diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing},
+		},
+		{
+			name: "Ready for an older generation",
+			app:  webApp("web", outdated),
+			want: diagnosis{Verdict: progressing, Stage: atQueue, Why: notReported, Do: doWait},
+		},
+		{
+			name: "Ready without observedGeneration",
+			app:  webApp("web", withoutGeneration),
+			want: diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing},
+		},
+		{
+			name: "not Ready",
+			app:  webApp("web", notReady),
+			want: diagnosis{Verdict: blocked, Stage: atStatus, Why: notReady.Message, Do: doFixCause},
+		},
+		{
+			name: "advice is not taken from a message",
+			app:  webApp("web", withAdvice),
+			want: diagnosis{Verdict: blocked, Stage: atStatus, Why: withAdvice.Message, Do: doFixCause},
+		},
+		{
+			name: "not Ready, Progressing",
+			app:  webApp("web", notReady, isTrue("Progressing")),
+			want: diagnosis{Verdict: progressing, Stage: atStatus, Why: notReady.Message, Do: doWait},
+		},
+		{
+			name: "not Ready, Reconciling",
+			app:  webApp("web", notReady, isTrue("Reconciling")),
+			want: diagnosis{Verdict: progressing, Stage: atStatus, Why: notReady.Message, Do: doWait},
+		},
+		{
+			name: "not Ready, Progressing and Degraded",
+			app:  webApp("web", notReady, isTrue("Progressing"), isTrue("Degraded")),
+			want: diagnosis{Verdict: blocked, Stage: atStatus, Why: notReady.Message, Do: doFixCause},
+		},
+		{
+			name: "Ready is Unknown",
+			app:  webApp("web", readyUnknown),
+			want: diagnosis{Verdict: progressing, Stage: atStatus, Why: readyUnknown.Message, Do: doWait},
+		},
+		{
+			name: "Ready is Unknown, Stalled",
+			app:  webApp("web", readyUnknown, isTrue("Stalled")),
+			want: diagnosis{Verdict: blocked, Stage: atStatus, Why: readyUnknown.Message, Do: doFixCause},
+		},
+		{
+			name: "deleted, with a finalizer that nothing works on",
+			app:  deleted,
+			want: diagnosis{
+				Verdict: blocked, Stage: atStatus,
+				Why: "deleted, but held by the finalizer example.com/backup",
+				Do:  "The controller that set it has to remove it. Find out why it does not.",
+			},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			checkDiagnosis(t, diagnoseWebApp(test.app, test.entry), test.want)
+		})
+	}
+}
+
+func TestDiagnoseFailedReconcile(t *testing.T) {
+	tests := []struct {
+		name   string
+		app    *v1alpha1.WebApp
+		result controller.ResultType
+		reason string
+		want   diagnosis
+	}{
+		{
+			name:   "an error outranks Ready, and is escaped",
+			app:    webApp("web", ready),
+			result: controller.ResultError, reason: "no route (e.g. down)\nand more",
+			want: diagnosis{
+				Verdict: retrying, Stage: atWorker,
+				Why: `no route (e.g. down)\nand more`,
+				Do:  "The controller retries with backoff. If the error persists, fix its cause.",
+			},
+		},
+		{
+			name:   "an error of a Degraded object",
+			app:    webApp("web", notReady, isTrue("Degraded")),
+			result: controller.ResultError, reason: "forbidden",
+			want: diagnosis{Verdict: blocked, Stage: atWorker, Why: "forbidden", Do: doFixCause},
+		},
+		{
+			name:   "a rejected write, whose message gives advice",
+			app:    webApp("web"),
+			result: controller.ResultBlocked, reason: "taken. Choose another name.",
+			want: diagnosis{Verdict: blocked, Stage: atWorker, Why: "taken. Choose another name.", Do: doFixCause},
+		},
+		{
+			name:   "a terminal error",
+			app:    webApp("web"),
+			result: controller.ResultTerminal, reason: "bad schedule",
+			want: diagnosis{
+				Verdict: blocked, Stage: atWorker,
+				Why: "bad schedule",
+				Do:  "The error is terminal and is not retried. Change the object to reconcile it again.",
+			},
+		},
+		{
+			name:   "a panic is shown without its stack",
+			app:    webApp("web"),
+			result: controller.ResultPanic, reason: "panic: bug\ngoroutine 1",
+			want: diagnosis{Verdict: broken, Stage: atWorker, Why: "panic: bug", Do: doReadLog},
+		},
+		{
+			name:   "a timeout",
+			app:    webApp("web"),
+			result: controller.ResultTimeout, reason: "reconcile timed out",
+			want: diagnosis{Verdict: broken, Stage: atWorker, Why: "reconcile timed out", Do: doReadLog},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			last := controller.Outcome{Result: test.result, Reason: test.reason, ConsecutiveFailures: 1}
+			checkDiagnosis(t, diagnoseWebApp(test.app, controller.Entry{State: controller.Delayed, Last: last}), test.want)
+		})
+	}
+}
+
+func TestDiagnoseReconcileThatIgnoresItsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // the cause has a duration in seconds
+		entry := controller.Entry{State: controller.Processing, Since: time.Now(), Due: time.Now().Add(15 * time.Minute)}
+		time.Sleep(time.Hour)
+
+		checkDiagnosis(t, diagnoseWebApp(webApp("web"), entry), diagnosis{
+			Verdict: broken, Stage: atWorker,
+			Why: "its reconcile ignores the deadline: running for 1h0m0s",
+			Do:  "Save /debug/pprof/goroutine?debug=2, which shows where it hangs, and restart the controller.",
+		})
+	})
 }
 
 func TestDiagnoseCaches(t *testing.T) {
 	key := cache.NewObjectName("prod", "web")
-	for want, watches := range map[string][]informer.Status{
-		"":                                       {{Resource: "webapps"}, {Resource: "services", Namespace: "test", Error: "forbidden"}},
-		"the cache of services is stale: EOF":    {{Resource: "webapps"}, {Resource: "services", Error: `Get "https://x": EOF`}},
-		"its changes may not be enqueued: panic": {{Resource: "webapps", Failed: map[cache.ObjectName]string{key: "panic"}}},
-		"this controller does not watch namespace prod": {{Resource: "webapps", Namespace: "test"}, {Resource: "nodes"}},
-	} {
-		s := &snapshot{resource: "webapps", watches: watches}
-		if got := s.diagnoseCaches(key).Why; got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
+	tests := []struct {
+		name    string
+		watches []informer.Status
+		want    diagnosis
+	}{
+		{
+			name:    "a stale cache of another namespace does not matter",
+			watches: []informer.Status{{Resource: "webapps"}, {Resource: "services", Namespace: "test", Error: "forbidden"}},
+			want:    diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing},
+		},
+		{
+			name:    "a stale cache is named, without the URL of the request",
+			watches: []informer.Status{{Resource: "webapps"}, {Resource: "services", Error: `Get "https://apiserver": EOF`}},
+			want: diagnosis{
+				Verdict: broken, Stage: atWatch,
+				Why: "the cache of services is stale: EOF",
+				Do:  "Fix the connection or the permission. The controller then continues by itself.",
+			},
+		},
+		{
+			name:    "an event handler has failed for the object",
+			watches: []informer.Status{{Resource: "webapps", Failed: map[cache.ObjectName]string{key: "panic"}}},
+			want:    diagnosis{Verdict: broken, Stage: atCache, Why: "its changes may not be enqueued: panic", Do: doReadLog},
+		},
+		{
+			name:    "the namespace is not watched",
+			watches: []informer.Status{{Resource: "webapps", Namespace: "test"}, {Resource: "nodes"}},
+			want: diagnosis{
+				Verdict: unknown, Stage: atWatch,
+				Why: "this controller does not watch namespace prod",
+				Do:  "Ask the controller of that namespace.",
+			},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			s := &snapshot{resource: "webapps", watches: test.watches}
+			checkDiagnosis(t, s.diagnose(key, webApp("web", ready), diagnosis{}), test.want)
+		})
 	}
 }
 
-// The page names the files to read on.
-func TestFilesOfThePage(t *testing.T) {
-	files := regexp.MustCompile(`<code>(.+?)</code>`).FindAllStringSubmatch(page, -1)
-	if len(files) != 6 {
-		t.Errorf("%d files for 6 stages", len(files))
+// The statuses of pods that several tests use.
+var (
+	unschedulable = corev1.PodStatus{
+		Conditions: []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/3 nodes are available"}},
 	}
-	for _, f := range files {
-		if _, err := os.Stat("../../../" + f[1]); err != nil {
-			t.Error(err)
-		}
+	runningUnready = corev1.PodStatus{
+		Phase:      corev1.PodRunning,
+		Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse, Message: "probe failed"}},
 	}
+)
+
+func pod(name string, status corev1.PodStatus) corev1.Pod {
+	return corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name}, Status: status}
 }
 
-func TestKind(t *testing.T) {
-	var controllers []Controller
-	for n, name := range []string{"proxies.example.com", "services.example.com", "services", "podtemplates", "pods"} {
-		queue := controller.NewQueue(fmt.Sprint("queue-", n), controller.Options{})
-		defer queue.ShutDown()
-		controllers = append(controllers, Controller{Resource: schema.ParseGroupResource(name).WithVersion("v1"), Queue: queue})
+func TestDiagnosePod(t *testing.T) {
+	const doDescribe = "kubectl describe pod web-1 -n prod"
+	waiting := func(reason, message string) []corev1.ContainerStatus {
+		state := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}
+		return []corev1.ContainerStatus{{Name: "app", State: state}}
 	}
-	handler := Handler(&rest.Config{}, nil, controllers...)
-	for kind, want := range map[string]string{
-		"":                     `200 {"Kind":"proxies.example.com"`,
-		"proxy":                `200 {"Kind":"proxies.example.com"`,
-		"Proxies":              `200 {"Kind":"proxies.example.com"`,
-		"services.example.com": `200 {"Kind":"services.example.com"`,
-		"services":             `200 {"Kind":"services"`,
-		"queue-3":              `200 {"Kind":"podtemplates"`,
-		"pod":                  `200 {"Kind":"pods"`,
-		"node":                 `400 kind="node": want one of`,
-	} {
-		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/debug/pipeline?kind="+kind, nil))
-		if got := fmt.Sprint(w.Code, " ", w.Body); !strings.HasPrefix(got, want) {
-			t.Errorf("kind=%s: got %.60s, want %s", kind, got, want)
-		}
+	crashing := waiting("CrashLoopBackOff", "back-off 10s")
+	crashing[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{Reason: "OOMKilled", ExitCode: 137}
+
+	tests := []struct {
+		name   string
+		status corev1.PodStatus
+		want   diagnosis // without a verdict if time may help, and without a cause if there is nothing to report
+	}{
+		{
+			name: "ready",
+			status: corev1.PodStatus{
+				Phase:      corev1.PodRunning,
+				Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
+			},
+			want: diagnosis{Stage: atPods, Do: doDescribe},
+		},
+		{
+			name:   "the container is being created",
+			status: corev1.PodStatus{ContainerStatuses: waiting("ContainerCreating", "")},
+			want:   diagnosis{Stage: atPods, Do: doDescribe},
+		},
+		{
+			name:   "running, but not ready",
+			status: runningUnready,
+			want:   diagnosis{Stage: atPods, Why: "pod web-1 runs, but is not ready: probe failed", Do: doDescribe},
+		},
+		{
+			name:   "unschedulable",
+			status: unschedulable,
+			want:   diagnosis{Verdict: blocked, Stage: atPods, Why: "pod web-1: 0/3 nodes are available", Do: doDescribe},
+		},
+		{
+			name: "the image of an init container cannot be pulled",
+			status: corev1.PodStatus{
+				InitContainerStatuses: waiting("ErrImagePull", "not found"),
+				ContainerStatuses:     waiting("PodInitializing", ""),
+			},
+			want: diagnosis{Verdict: blocked, Stage: atPods, Why: "pod web-1: ErrImagePull: not found", Do: doDescribe},
+		},
+		{
+			name:   "the container crashes",
+			status: corev1.PodStatus{ContainerStatuses: crashing},
+			want: diagnosis{
+				Verdict: blocked, Stage: atPods,
+				Why: "pod web-1: CrashLoopBackOff: back-off 10s (OOMKilled, exit code 137)",
+				Do:  "kubectl logs web-1 -n prod -c app --previous",
+			},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			checkDiagnosis(t, diagnosePod(new(pod("web-1", test.status))), test.want)
+		})
 	}
 }

@@ -1,0 +1,326 @@
+package explain
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+)
+
+func TestStatusCodes(t *testing.T) {
+	const html, text, json = "text/html", "text/plain", "application/json"
+	tests := []struct {
+		name         string
+		method, path string
+		wantCode     int
+		wantType     string
+	}{
+		{"the page", "GET", "/", 200, html},
+		{"explain", "GET", "/debug/explain?key=prod/web", 200, text},
+		{"explain as JSON", "GET", "/debug/explain?key=prod/web&format=json", 200, json},
+		{"explain an object that does not exist", "GET", "/debug/explain?key=prod/missing", 200, text},
+		{"explain without a key", "GET", "/debug/explain", 400, text},
+		{"explain with a malformed key", "GET", "/debug/explain?key=a/b/c", 400, text},
+		{"explain an unknown kind", "GET", "/debug/explain?kind=node&key=worker", 400, text},
+		{"queue", "GET", "/debug/queue", 200, text},
+		{"queue as JSON", "GET", "/debug/queue?format=json", 200, json},
+		{"pipeline is always JSON", "GET", "/debug/pipeline", 200, json},
+		{"run", "POST", "/debug/run?key=prod/web", 200, ""},
+		{"run an object that does not exist", "POST", "/debug/run?key=prod/missing", 404, text},
+		{"run without a key", "POST", "/debug/run", 400, text},
+		{"run by GET", "GET", "/debug/run?key=prod/web", 404, text},
+		{"an unknown path", "GET", "/metrics", 404, text},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				app := webApp("web", ready)
+				f := start(t, setup{cached: []any{app}, live: map[string]any{webPath: app}})
+
+				response := serve(f.handler, test.method, test.path)
+
+				gotType, _, _ := strings.Cut(response.Header().Get("Content-Type"), ";")
+				if response.Code != test.wantCode || gotType != test.wantType {
+					t.Errorf("got status %d with %q, want %d with %q", response.Code, gotType, test.wantCode, test.wantType)
+				}
+			})
+		})
+	}
+}
+
+func TestRequestsFromOtherSitesAreRejected(t *testing.T) {
+	handler := Handler(&rest.Config{}, nil)
+	tests := []struct {
+		name        string
+		method, url string
+		header      http.Header
+		wantCode    int
+	}{
+		{"localhost", "GET", "http://localhost:8082/debug/queue", nil, 200},
+		{"IPv4 address", "GET", "http://127.0.0.1:8082/debug/queue", nil, 200},
+		{"IPv6 address", "GET", "http://[::1]:8082/debug/queue", nil, 200},
+		{"DNS rebinding", "GET", "http://attacker.example:8082/debug/queue", nil, 403},
+		{"from the page itself", "GET", "http://localhost/debug/queue", http.Header{"Sec-Fetch-Site": {"same-origin"}}, 200},
+		{"from another port", "GET", "http://localhost/debug/queue", http.Header{"Sec-Fetch-Site": {"same-site"}}, 403},
+		{"from another site", "GET", "http://localhost/debug/queue", http.Header{"Sec-Fetch-Site": {"cross-site"}}, 403},
+		{"a link to the page", "GET", "http://localhost/", http.Header{"Sec-Fetch-Site": {"cross-site"}}, 200},
+		{"POST from another origin", "POST", "http://localhost/debug/run", http.Header{"Origin": {"http://attacker.example"}}, 403},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			request, response := httptest.NewRequest(test.method, test.url, nil), httptest.NewRecorder()
+			request.Header = test.header
+
+			handler.ServeHTTP(response, request)
+
+			if response.Code != test.wantCode {
+				t.Errorf("got status %d, want %d", response.Code, test.wantCode)
+			}
+		})
+	}
+}
+
+// pipeline has the fields of /debug/pipeline that the tests read.
+type pipeline struct {
+	Kind     string
+	Verdicts map[verdict]int
+	Objects  []diagnosis
+}
+
+func (p pipeline) keys() (keys []string) {
+	for _, d := range p.Objects {
+		keys = append(keys, d.Key)
+	}
+	return keys
+}
+
+func TestKindSelectsTheController(t *testing.T) {
+	var controllers []Controller
+	for n, name := range []string{"proxies.example.com", "services.example.com", "services", "podtemplates", "pods"} {
+		resource := schema.ParseGroupResource(name).WithVersion("v1")
+		controllers = append(controllers, Controller{Resource: resource, Queue: newQueue(t, fmt.Sprint("queue-", n))})
+	}
+	handler := Handler(&rest.Config{}, nil, controllers...)
+	tests := []struct{ name, kind, want string }{
+		{"the default is the first", "", "proxies.example.com"},
+		{"singular in -y", "proxy", "proxies.example.com"},
+		{"upper case", "Proxies", "proxies.example.com"},
+		{"with the group", "services.example.com", "services.example.com"},
+		{"an exact match outranks a prefix", "services", "services"},
+		{"the name of the controller", "queue-3", "podtemplates"},
+		{"the shortest resource with the prefix", "pod", "pods"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			if got := getJSON[pipeline](t, handler, "/debug/pipeline?kind="+test.kind).Kind; got != test.want {
+				t.Errorf("kind=%s selects %s, want %s", test.kind, got, test.want)
+			}
+		})
+	}
+	t.Run("an unknown kind", func(t *testing.T) {
+		response := serve(handler, http.MethodGet, "/debug/pipeline?kind=node")
+		const want = `kind="node": want one of [proxies.example.com services.example.com services podtemplates pods]` + "\n"
+		if response.Code != http.StatusBadRequest || response.Body.String() != want {
+			t.Errorf("got status %d and %q, want 400 and %q", response.Code, response.Body, want)
+		}
+	})
+}
+
+func TestRunEnqueuesAnExistingObjectWithHighPriority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, setup{cached: []any{webApp("web", ready)}})
+
+		serve(f.handler, http.MethodPost, "/debug/run?key=prod/missing")
+		serve(f.handler, http.MethodPost, "/debug/run?key=prod/web")
+
+		entries := f.queue.Entries()
+		if len(entries) != 1 || entries[0].Key.Name != "web" || entries[0].Priority != controller.High {
+			t.Errorf("got the entries %v, want only prod/web with priority High", entries)
+		}
+	})
+}
+
+func TestPipelineListsTheWorstObjectsFirst(t *testing.T) {
+	tests := []struct {
+		name, query string
+		want        []string
+	}{
+		{"all", "", []string{"prod/d-blocked", "prod/c-failing", "prod/b-progressing", "prod/a-ready"}},
+		{"by verdict", "verdict=retrying", []string{"prod/c-failing"}},
+		{"by key, in any case", "find=A-READY", []string{"prod/a-ready"}},
+		{"by cause", "find=database", []string{"prod/c-failing"}},
+		{"by verdict and cause", "verdict=blocked&find=database", nil},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := start(t, setup{cached: []any{
+					webApp("a-ready", ready),
+					webApp("b-progressing", readyUnknown),
+					webApp("c-failing", ready),
+					webApp("d-blocked", notReady),
+				}})
+				f.reconcile(t, "prod", "c-failing", errors.New("the database is down"))
+
+				got := getJSON[pipeline](t, f.handler, "/debug/pipeline?"+test.query)
+
+				if diff := cmp.Diff(test.want, got.keys()); diff != "" {
+					t.Errorf("objects (-want +got):\n%s", diff)
+				}
+				wantVerdicts := map[verdict]int{blocked: 1, retrying: 1, progressing: 1, converged: 1}
+				if diff := cmp.Diff(wantVerdicts, got.Verdicts); diff != "" {
+					t.Errorf("counts, which no filter affects (-want +got):\n%s", diff)
+				}
+			})
+		})
+	}
+}
+
+func TestPipelineCountsAllObjectsAndListsTheWorst100(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		untrusted := notReady
+		untrusted.Message = "\x1b[2Jcleared"
+		cached, wantKeys := []any{webApp("worst", untrusted)}, []string{"prod/worst"}
+		for n := range 600 { // more than the handler sorts at once
+			name := fmt.Sprintf("app-%03d", n)
+			cached = append(cached, webApp(name, ready))
+			wantKeys = append(wantKeys, "prod/"+name)
+		}
+		f := start(t, setup{cached: cached})
+
+		got := getJSON[pipeline](t, f.handler, "/debug/pipeline")
+
+		if diff := cmp.Diff(map[verdict]int{blocked: 1, converged: 600}, got.Verdicts); diff != "" {
+			t.Errorf("counts (-want +got):\n%s", diff)
+		}
+		if diff := cmp.Diff(wantKeys[:100], got.keys()); diff != "" {
+			t.Fatalf("objects (-want +got):\n%s", diff)
+		}
+		if got, want := got.Objects[0].Why, `\x1b[2Jcleared`; got != want {
+			t.Errorf("got the cause %q, want it escaped as %q", got, want)
+		}
+	})
+}
+
+func TestPipelineAgreesWithAnExplanationUntilTheObjectChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		app := webApp("web", notReady, isTrue("Progressing"))
+		f := start(t, setup{cached: []any{app}, live: map[string]any{webPath: app, podsPath: podList(pod("web-1", unschedulable))}})
+		checkVerdict := func(when string, want verdict) {
+			t.Helper()
+			if got := getJSON[pipeline](t, f.handler, "/debug/pipeline").Objects[0].Verdict; got != want {
+				t.Errorf("%s: got the verdict %s, want %s", when, got, want)
+			}
+		}
+
+		checkVerdict("before the pods were examined", progressing)
+		f.explainWeb(t)
+		checkVerdict("after an explanation", blocked)
+
+		updated := app.DeepCopy()
+		updated.ResourceVersion = "6"
+		if err := f.informer.GetIndexer().Update(updated); err != nil {
+			t.Fatal(err)
+		}
+		checkVerdict("after an update", progressing)
+	})
+}
+
+func TestQueueText(t *testing.T) {
+	tests := []struct{ name, query, want string }{
+		{
+			name: "all keys, by state",
+			want: `webapps.platform.tejo.dev: 1 processing on 4 workers, 2 queued, 1 delayed
+Processing  Normal  prod/running    running for 5s
+Queued      High    test/edited     has waited for a worker for 5s
+Queued      Low     cluster-scoped  has waited for a worker for 5s
+Delayed     Normal  prod/failing    requeued in 55s, or on the next event  first\nsecond
+Idle        Normal  prod/invalid    enqueued on the next event             bad schedule
+
+`,
+		},
+		{
+			name:  "one namespace, with the cluster-scoped keys",
+			query: "namespace=test",
+			want: `webapps.platform.tejo.dev: 0 processing on 4 workers, 2 queued, 0 delayed
+Queued  High  test/edited     has waited for a worker for 5s
+Queued  Low   cluster-scoped  has waited for a worker for 5s
+
+`,
+		},
+	}
+	trailingSpaces := regexp.MustCompile(`(?m) +$`)
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := start(t, setup{})
+				f.reconcile(t, "prod", "failing", errors.New("first\nsecond"))
+				f.reconcile(t, "prod", "invalid", controller.TerminalError(errors.New("bad schedule")))
+				f.queue.Add(cache.NewObjectName("prod", "running"))
+				f.queue.Get()
+				f.queue.AddWithPriority(cache.NewObjectName("", "cluster-scoped"), controller.Low)
+				f.queue.AddWithPriority(cache.NewObjectName("test", "edited"), controller.High)
+				time.Sleep(5 * time.Second)
+
+				text := serve(f.handler, http.MethodGet, "/debug/queue?"+test.query).Body.String()
+
+				if diff := cmp.Diff(test.want, trailingSpaces.ReplaceAllString(text, "")); diff != "" {
+					t.Errorf("text (-want +got):\n%s", diff)
+				}
+			})
+		})
+	}
+}
+
+func TestQueueCountsAllKeysAndLists20OfEachPriority(t *testing.T) {
+	q := newQueue(t, "webapp")
+	for n := range 50 {
+		q.AddWithPriority(cache.NewObjectName("prod", fmt.Sprint("listed-", n)), controller.Low)
+		q.AddWithPriority(cache.NewObjectName("prod", fmt.Sprint("edited-", n)), controller.High)
+	}
+	handler := Handler(&rest.Config{}, nil, Controller{Resource: webAppResource, Queue: q})
+	type summary struct {
+		Count   map[string]int
+		Entries []struct{ Priority string }
+	}
+
+	got := getJSON[[]summary](t, handler, "/debug/queue?format=json")[0]
+
+	if diff := cmp.Diff(map[string]int{"High": 50, "Low": 50}, got.Count); diff != "" {
+		t.Errorf("counted keys (-want +got):\n%s", diff)
+	}
+	listed := map[string]int{}
+	for _, entry := range got.Entries {
+		listed[entry.Priority]++
+	}
+	if diff := cmp.Diff(map[string]int{"High": 20, "Low": 20}, listed); diff != "" {
+		t.Errorf("listed keys (-want +got):\n%s", diff)
+	}
+}
+
+func TestPageNamesAnExistingFileForEachStage(t *testing.T) {
+	const repositoryRoot = "../../.."
+	matches := regexp.MustCompile(`<code>(.+?)</code>`).FindAllStringSubmatch(page, -1)
+	if len(matches) != 6 {
+		t.Errorf("the page names %d files, want one for each of its 6 stages", len(matches))
+	}
+	for _, match := range matches {
+		if _, err := os.Stat(filepath.Join(repositoryRoot, match[1])); err != nil {
+			t.Errorf("the page names %s, want a file that exists: %v", match[1], err)
+		}
+	}
+}
