@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,71 +15,28 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-func TestNotReadyIsBounded(t *testing.T) {
-	pods := informer.Namespaced[*corev1.Pod](informer.NewFactory(&rest.Config{}),
-		corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{})
-	add := func(namespace, reason string, ready corev1.ConditionStatus) {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: reason}}
-		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: ready, Reason: reason}}
-		if err := pods.GetIndexer().Add(pod); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for n := range 1000 {
-		add("a-noisy", fmt.Sprint("\xffReason", n), corev1.ConditionFalse)
-		add(fmt.Sprint("team-", n), "Pending", corev1.ConditionUnknown)
-	}
-	add("shop", "Crashing", corev1.ConditionFalse)
-	add("shop", "Running", corev1.ConditionTrue)
-
-	series, total := scrape(t, gauges.sendNotReady, &managed{primary: pods.Informers()}), 0.0
-	for _, count := range series {
-		total += count
-	}
-	if len(series) != maxNamespaces+1+maxReasons || total != 2001 {
-		t.Errorf("%d series count %v objects", len(series), total)
-	}
-	for labels, want := range map[string]float64{"Pod shop Crashing": 1, "Pod a-noisy _other": 990, "Pod _other Pending": 502} {
-		if series[labels] != want {
-			t.Errorf("%s: got %v, want %v", labels, series[labels], want)
-		}
-	}
-}
-
-func TestShardObjects(t *testing.T) {
-	pods := informer.Namespaced[*metav1.PartialObjectMetadata](informer.NewFactory(&rest.Config{}),
-		corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{})
-	for name, shard := range map[string]string{"a": "blue", "b": "blue", "c": ""} {
-		meta := metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: map[string]string{informer.ShardLabel: shard}}
-		if err := pods.GetIndexer().Add(&metav1.PartialObjectMetadata{ObjectMeta: meta}); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	got := scrape(t, gauges.sendShardObjects, &managed{otherShards: pods.Informers()})
-	if want := "map[_empty:1 blue:2]"; fmt.Sprint(got) != want {
-		t.Errorf("got %v, want %s", got, want)
-	}
-}
-
-// In protobuf an object has no kind, and the Go type of an undecodable one must not pass for it.
-func TestKindOfUndecodableBuiltIn(t *testing.T) {
-	pods := informer.Namespaced[*corev1.Pod](informer.NewFactory(&rest.Config{}, "a", "b"),
-		corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{})
-	pod, undecodable := &corev1.Pod{}, &informer.UndecodableError{}
-	pod.Namespace, undecodable.Namespace = "a", "b"
-	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Reason: "Pending"}}
-	if err := pods.GetIndexer().Replace([]any{pod, undecodable}, "1"); err != nil {
+// podInformers returns informers that are not started, and whose caches have the objects.
+func podInformers[T informer.Type](t *testing.T, objects []any, namespaces ...string) []*informer.Informer {
+	t.Helper()
+	factory := informer.NewFactory(&rest.Config{}, namespaces...)
+	pods := informer.Namespaced[T](factory, corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{})
+	if err := pods.GetIndexer().Replace(objects, "1"); err != nil {
 		t.Fatal(err)
 	}
-	got := scrape(t, gauges.sendNotReady, &managed{primary: pods.Informers()})
-	if want := "map[Pod a Pending:1 Pod b Undecodable:1]"; fmt.Sprint(got) != want {
-		t.Errorf("got %v, want %s", got, want)
+	return pods.Informers()
+}
+
+// pod returns a pod that is named after the reason of its Ready condition.
+func pod(namespace string, ready corev1.ConditionStatus, reason string) *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: reason},
+		Status:     corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready, Reason: reason}}},
 	}
 }
 
-// scrape returns the samples of one metric, by the values of its labels other than the controller.
-func scrape(t *testing.T, send func(gauges, *managed), c *managed) map[string]float64 {
+// collect returns the samples of one metric, by the values of its labels other than the controller.
+func collect(t *testing.T, send func(gauges, *managed), c *managed) map[string]float64 {
+	t.Helper()
 	c.queue = controller.NewQueue("pod", controller.Options{})
 	defer c.queue.ShutDown()
 	registry := prometheus.NewRegistry()
@@ -87,13 +45,72 @@ func scrape(t *testing.T, send func(gauges, *managed), c *managed) map[string]fl
 	if err != nil {
 		t.Fatal(err)
 	}
+	if len(families) != 1 {
+		t.Fatalf("got %d metrics, want 1", len(families))
+	}
 	series := map[string]float64{}
-	for _, m := range families[0].Metric {
+	for _, sample := range families[0].Metric {
 		var values []string
-		for _, label := range m.Label[1:] {
-			values = append(values, label.GetValue())
+		for _, label := range sample.Label {
+			if label.GetName() != "controller" {
+				values = append(values, label.GetValue())
+			}
 		}
-		series[strings.Join(values, " ")] = m.Gauge.GetValue()
+		series[strings.Join(values, " ")] = sample.Gauge.GetValue()
 	}
 	return series
+}
+
+func TestNotReadySeriesAreBoundedAndCountEveryObject(t *testing.T) {
+	pods := []any{pod("shop", corev1.ConditionFalse, "Crashing"), pod("shop", corev1.ConditionTrue, "Running")}
+	for n := range 1000 {
+		pods = append(pods, pod("a-noisy", corev1.ConditionFalse, fmt.Sprint("\xffReason", n))) // not even UTF-8
+		pods = append(pods, pod(fmt.Sprint("team-", n), corev1.ConditionUnknown, "Pending"))
+	}
+
+	series := collect(t, gauges.sendNotReady, &managed{primary: podInformers[*corev1.Pod](t, pods)})
+
+	// Each namespace has one series, and so has _other. The noisy namespace has maxReasons more.
+	if got, want := len(series), maxNamespaces+1+maxReasons; got != want {
+		t.Errorf("got %d series, want %d", got, want)
+	}
+	var total float64
+	for _, count := range series {
+		total += count
+	}
+	if total != 2001 {
+		t.Errorf("the series count %v objects, want 2001", total)
+	}
+	for labels, want := range map[string]float64{"Pod shop Crashing": 1, "Pod a-noisy _other": 990, "Pod _other Pending": 502} {
+		if got := series[labels]; got != want {
+			t.Errorf("got %v objects with the labels %q, want %v", got, labels, want)
+		}
+	}
+}
+
+// In protobuf an object has no kind, and the Go type of an undecodable one must not pass for it.
+func TestUndecodableBuiltInObjectIsCountedWithTheKindOfTheOthers(t *testing.T) {
+	undecodable := &informer.UndecodableError{}
+	undecodable.Namespace = "b"
+	pods := []any{pod("a", corev1.ConditionFalse, "Pending"), undecodable}
+
+	got := collect(t, gauges.sendNotReady, &managed{primary: podInformers[*corev1.Pod](t, pods, "a", "b")})
+
+	if diff := cmp.Diff(map[string]float64{"Pod a Pending": 1, "Pod b Undecodable": 1}, got); diff != "" {
+		t.Errorf("series (-want +got):\n%s", diff)
+	}
+}
+
+func TestObjectsAreCountedByShard(t *testing.T) {
+	var pods []any
+	for name, shard := range map[string]string{"a": "blue", "b": "blue", "c": ""} {
+		metadata := metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: map[string]string{informer.ShardLabel: shard}}
+		pods = append(pods, &metav1.PartialObjectMetadata{ObjectMeta: metadata})
+	}
+
+	got := collect(t, gauges.sendShardObjects, &managed{otherShards: podInformers[*metav1.PartialObjectMetadata](t, pods)})
+
+	if diff := cmp.Diff(map[string]float64{"_empty": 1, "blue": 2}, got); diff != "" {
+		t.Errorf("series (-want +got):\n%s", diff)
+	}
 }

@@ -3,27 +3,101 @@ package manager
 import (
 	"context"
 	"errors"
-	"flag"
+	"net/http"
+	"net/http/httptest"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// failingLock can be acquired and read, but not renewed.
-type failingLock struct {
+// maxAcquireInterval is the longest time between two attempts of a standby. client-go adds up to 120% of jitter.
+const maxAcquireInterval = retryPeriod * 22 / 10
+
+const (
+	fenced       = "this process is not the leader"
+	leaderSeries = `leader_election_master_status{name="test"}`
+)
+
+// leaseHolder returns the holder of the leader election Lease, or "".
+func leaseHolder(server *apiServer) (holder string) {
+	for _, lease := range server.list("leases") {
+		if lease.GetName() == "test" {
+			holder, _, _ = unstructured.NestedString(lease.Object, "spec", "holderIdentity")
+		}
+	}
+	return holder
+}
+
+func TestFenceAllowsWritesOnlyWhileTheLeaseIsHeld(t *testing.T) {
+	renewed := func(age time.Duration) func(*election) {
+		return func(e *election) { e.lock.renewed.Store(new(time.Now().Add(-age))) }
+	}
+	tests := []struct {
+		name         string
+		args         []string
+		prepare      func(*election)
+		wantWriteErr string
+	}{
+		{name: "never acquired", prepare: func(*election) {}, wantWriteErr: fenced},
+		{name: "just renewed", prepare: renewed(0)},
+		{name: "just before the renew deadline", prepare: renewed(renewDeadline - time.Nanosecond)},
+		{name: "at the renew deadline", prepare: renewed(renewDeadline), wantWriteErr: fenced},
+		{name: "without leader election", args: []string{"--leader-elect=false"}, prepare: func(*election) {}},
+		{
+			name:         "without leader election, after Run has returned",
+			args:         []string{"--leader-elect=false"},
+			prepare:      func(e *election) { e.stopped.Store(true) },
+			wantWriteErr: fenced,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				e, err := newElection(&rest.Config{}, parseOptions(t, test.args...))
+				if err != nil {
+					t.Fatal(err)
+				}
+				test.prepare(e)
+				transport := e.fence(promhttp.RoundTripperFunc(func(*http.Request) (*http.Response, error) {
+					return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+				}))
+
+				_, err = transport.RoundTrip(httptest.NewRequest(http.MethodGet, "/", nil))
+				checkError(t, http.MethodGet, err, "")
+				for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
+					_, err := transport.RoundTrip(httptest.NewRequest(method, "/", nil))
+					checkError(t, method, err, test.wantWriteErr)
+				}
+			})
+		})
+	}
+}
+
+// unrenewableLock can be read, acquired and released, but each renewal times out after a second.
+type unrenewableLock struct {
 	resourcelock.Interface
 	record resourcelock.LeaderElectionRecord
 }
 
-func (l *failingLock) Get(context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+func (l *unrenewableLock) Get(context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
 	return new(l.record), []byte(l.record.HolderIdentity), nil
 }
 
-func (l *failingLock) Update(_ context.Context, r resourcelock.LeaderElectionRecord) error {
+func (l *unrenewableLock) Update(_ context.Context, r resourcelock.LeaderElectionRecord) error {
 	if r.HolderIdentity == l.record.HolderIdentity {
 		time.Sleep(time.Second)
 		return errors.New("timeout")
@@ -32,25 +106,198 @@ func (l *failingLock) Update(_ context.Context, r resourcelock.LeaderElectionRec
 	return nil
 }
 
-// A leader that cannot renew stops writing at the deadline, and leaves alone a Lease that may be another's.
-func TestFailedRenewal(t *testing.T) {
+func TestLeaderThatCannotRenewStopsAtTheDeadlineAndDoesNotRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, err := newElection(&rest.Config{}, NewOptions("x", new(flag.FlagSet)))
+		e, err := newElection(&rest.Config{}, parseOptions(t))
 		if err != nil {
 			t.Fatal(err)
 		}
-		lock := &failingLock{Interface: e.lock.Interface}
+		lock := &unrenewableLock{Interface: e.lock.Interface}
 		e.lock.Interface = lock
 		var running sync.WaitGroup
 		running.Go(func() { e.elector.Run(t.Context()) })
-		if time.Sleep(renewDeadline - time.Millisecond); !e.isLeader() {
-			t.Error("fenced before the deadline")
+
+		advance(renewDeadline - time.Millisecond)
+		if !e.isLeader() {
+			t.Error("just before the renew deadline: isLeader is false, want true")
 		}
-		if time.Sleep(time.Millisecond); e.isLeader() {
-			t.Error("not fenced at the deadline")
+		advance(time.Millisecond)
+		if e.isLeader() {
+			t.Error("at the renew deadline: isLeader is true, want false")
 		}
-		if running.Wait(); lock.record.HolderIdentity == "" {
-			t.Error("released an expired Lease")
+		running.Wait()
+		if got, want := lock.record.HolderIdentity, lock.Identity(); got != want {
+			t.Errorf("got the holder %q, want %q: the Lease may be another's by now, and must not be released", got, want)
+		}
+	})
+}
+
+func TestRunFailsWhenTheLeaseIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		r := startReplica(t, server)
+
+		server.reject(func(r request) bool { return r.resource == "leases" })
+		advance(renewDeadline / 2)
+		checkError(t, "a write before the renew deadline", r.write("early"), "")
+		advance(renewDeadline / 2)
+		checkError(t, "a write after the renew deadline", r.write("late"), fenced)
+
+		advance(retryPeriod) // the elector counts from its first failed attempt
+		checkError(t, "Run", r.result(), "leader election lost")
+	})
+}
+
+func TestStandbyIsPassiveUntilTheLeaderReleasesTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.put(t, "webapps", webApp("prod", "web"))
+		leader := startReplica(t, server)
+		standby := startReplica(t, server)
+		advance(2 * leaseDuration)
+
+		leader.checkReconciled("leader", "prod/web")
+		leader.checkMetrics("leader", map[string]string{leaderSeries: "1"})
+		checkError(t, "the leader's write", leader.write("first"), "")
+		standby.checkReconciled("standby")
+		standby.checkMetrics("standby", map[string]string{leaderSeries: "0", `workqueue_adds_total{name="webapp"}`: "0"})
+		standby.checkProbe("standby", "/readyz", "")
+		standby.checkProbe("standby", "/healthz", "")
+		checkError(t, "the standby's write", standby.write("second"), fenced)
+
+		leader.cancel()
+		checkError(t, "the leader's Run", leader.result(), "")
+		advance(maxAcquireInterval)
+
+		standby.checkReconciled("new leader", "prod/web")
+		checkError(t, "the new leader's write", standby.write("third"), "")
+		checkError(t, "the old leader's write", leader.write("fourth"), fenced)
+	})
+}
+
+func TestStandbyWaitsForTheLeaseOfACrashedLeaderToExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.put(t, "webapps", webApp("prod", "web"))
+		server.put(t, "leases", &coordinationv1.Lease{
+			TypeMeta:   metav1.TypeMeta{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: "test"},
+			Spec:       coordinationv1.LeaseSpec{HolderIdentity: new("crashed"), LeaseDurationSeconds: new(int32(15))},
+		})
+		expiry := time.Now().Add(15 * time.Second)
+		r := startReplica(t, server)
+
+		advance(time.Until(expiry) - time.Millisecond)
+		r.checkReconciled("before the Lease expires")
+		advance(time.Millisecond + maxAcquireInterval)
+		r.checkReconciled("after the Lease has expired", "prod/web")
+	})
+}
+
+func TestStandbyShutsDownAtOnceAndLeavesTheLeaseAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		leader := startReplica(t, server)
+		standby := startReplica(t, server)
+
+		standby.cancel()
+
+		checkError(t, "Run", standby.result(), "")
+		if got, want := leaseHolder(server), leader.election.lock.Identity(); got != want {
+			t.Errorf("got the holder %q, want the leader %q", got, want)
+		}
+	})
+}
+
+func TestWithoutLeaderElectionNoLeaseIsNeeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.put(t, "webapps", webApp("prod", "web"))
+
+		r := startReplica(t, server, "--leader-elect=false", "--watch-canary-interval=0")
+
+		r.checkReconciled("after the start", "prod/web")
+		if got := len(server.list("leases")); got != 0 {
+			t.Errorf("got %d Leases, want none", got)
+		}
+	})
+}
+
+// startWithBlockedReconcile starts a leader whose one reconcile runs until finish is called.
+func startWithBlockedReconcile(t *testing.T, server *apiServer) (r *replica, finish func()) {
+	blocked, finish := context.WithCancel(t.Context())
+	server.put(t, "webapps", webApp("prod", "web"))
+	r = newReplica(t, server)
+	r.addController("webapp", controller.Options{}, func(context.Context, cache.ObjectName) (controller.Result, error) {
+		<-blocked.Done()
+		return controller.Result{}, nil
+	})
+	r.start()
+	return r, finish
+}
+
+func TestShutdownHoldsTheLeaseUntilReconcilesHaveEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		r, finish := startWithBlockedReconcile(t, server)
+
+		r.cancel()
+		advance(r.options.ShutdownTimeout - time.Second) // longer than the Lease lasts
+		checkError(t, "Run during the reconcile", r.result(), errRunning.Error())
+		checkError(t, "a write during the reconcile", r.write("last"), "")
+		r.checkProbe("during the shutdown", "/readyz", "shutdown")
+		r.checkProbe("during the shutdown", "/healthz", "")
+
+		finish()
+		checkError(t, "Run after the reconcile", r.result(), "")
+		if got := leaseHolder(server); got != "" {
+			t.Errorf("got the holder %q, want a released Lease", got)
+		}
+	})
+}
+
+func TestShutdownTimeoutFencesReconcilesAndKeepsTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		r, _ := startWithBlockedReconcile(t, server)
+
+		r.cancel()
+		advance(r.options.ShutdownTimeout)
+
+		checkError(t, "Run", r.result(), "still running after --shutdown-timeout")
+		checkError(t, "a write", r.write("late"), fenced)
+		if got, want := leaseHolder(server), r.election.lock.Identity(); got != want {
+			t.Errorf("got the holder %q, want still %q", got, want)
+		}
+	})
+}
+
+// By these labels, kubectl steadwatch finds the leader for an object.
+func TestLeaseHasTheLabelsThatThePluginReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		config := &rest.Config{Host: "http://apiserver", Transport: server}
+		config.ContentType = "application/json"
+		e, err := newElection(config, parseOptions(t, "--shard=blue", "--leader-election-namespace=system"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		e.advertise(webApps)
+		e.advertise(corev1.SchemeGroupVersion.WithResource("pods"))
+
+		if err := e.lock.Create(t.Context(), resourcelock.LeaderElectionRecord{}); err != nil {
+			t.Fatal(err)
+		}
+
+		want := map[string]string{
+			"steadwatch.tejo.dev/manager":    "test",
+			"steadwatch.tejo.dev/debug-port": "8082",
+			informer.ShardLabel:              "blue",
+			"platform.tejo.dev/webapps":      "reconciled",
+			"core/pods":                      "reconciled",
+		}
+		if diff := cmp.Diff(want, server.list("leases")[0].GetLabels()); diff != "" {
+			t.Errorf("labels (-want +got):\n%s", diff)
 		}
 	})
 }

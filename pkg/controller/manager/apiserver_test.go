@@ -1,0 +1,224 @@
+package manager
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/watch"
+)
+
+// apiServer is an in-memory API server behind an http.RoundTripper, so that it works in a synctest bubble. It serves
+// get, list, watch, create and update for any namespaced resource, in JSON. It deletes nothing, and an object that
+// leaves a selector causes no event. The tests with a real API server are in hack/system.
+type apiServer struct {
+	mu       sync.Mutex
+	objects  map[objectKey]*unstructured.Unstructured
+	history  []change // the resourceVersion of a change is its index plus one
+	watches  map[*watcher]bool
+	rejected func(request) bool
+}
+
+type objectKey struct{ resource, namespace, name string }
+
+type change struct {
+	key       objectKey
+	eventType watch.EventType
+	object    *unstructured.Unstructured
+}
+
+// request is a parsed HTTP request. The namespace and the name are empty if it is for all.
+type request struct {
+	objectKey
+	method   string
+	isWatch  bool
+	selector labels.Selector
+}
+
+func (r request) selects(key objectKey, o *unstructured.Unstructured) bool {
+	return key.resource == r.resource &&
+		(r.namespace == "" || key.namespace == r.namespace) &&
+		(r.name == "" || key.name == r.name) &&
+		r.selector.Matches(labels.Set(o.GetLabels()))
+}
+
+type watcher struct {
+	request request
+	changes chan change
+}
+
+func newAPIServer() *apiServer {
+	return &apiServer{objects: map[objectKey]*unstructured.Unstructured{}, watches: map[*watcher]bool{}}
+}
+
+// reject makes matching requests fail with status 403, and silences matching watches that are open. nil ends that.
+func (s *apiServer) reject(matches func(request) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rejected = matches
+}
+
+// put creates or replaces an object, and waits until the managers have reacted.
+func (s *apiServer) put(t *testing.T, resource string, o metav1.Object) {
+	t.Helper()
+	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.mu.Lock()
+	s.store(objectKey{resource, o.GetNamespace(), o.GetName()}, &unstructured.Unstructured{Object: content})
+	s.mu.Unlock()
+	synctest.Wait()
+}
+
+// list returns the objects of a resource.
+func (s *apiServer) list(resource string) []*unstructured.Unstructured {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.selected(request{objectKey: objectKey{resource: resource}, selector: labels.Everything()})
+}
+
+var resourcePath = regexp.MustCompile(`^/(?:api|apis/[^/]+)/[^/]+(?:/namespaces/([^/]+))?/([^/]+)/?([^/]*)$`)
+
+func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	query, parts := r.URL.Query(), resourcePath.FindStringSubmatch(r.URL.Path)
+	selector, err := labels.Parse(query.Get("labelSelector"))
+	if err != nil || parts == nil {
+		return failure(http.StatusBadRequest, metav1.StatusReasonBadRequest)
+	}
+	parsed := request{
+		objectKey: objectKey{namespace: parts[1], resource: parts[2], name: parts[3]},
+		method:    r.Method,
+		isWatch:   query.Has("watch"),
+		selector:  selector,
+	}
+	if name, found := strings.CutPrefix(query.Get("fieldSelector"), "metadata.name="); found {
+		parsed.name = name
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.rejected != nil && s.rejected(parsed):
+		return failure(http.StatusForbidden, metav1.StatusReasonForbidden)
+	case r.Method != http.MethodGet:
+		return s.write(parsed, r.Body)
+	case parsed.isWatch:
+		return s.watch(r.Context(), parsed, query.Get("resourceVersion"))
+	case parts[3] == "":
+		metadata := metav1.ListMeta{ResourceVersion: strconv.Itoa(len(s.history))}
+		return respond(http.StatusOK, map[string]any{"metadata": metadata, "items": s.selected(parsed)})
+	case s.objects[parsed.objectKey] == nil:
+		return failure(http.StatusNotFound, metav1.StatusReasonNotFound)
+	}
+	return respond(http.StatusOK, s.objects[parsed.objectKey])
+}
+
+// The remaining methods need the lock.
+
+func (s *apiServer) selected(r request) []*unstructured.Unstructured {
+	objects := []*unstructured.Unstructured{}
+	for key, o := range s.objects {
+		if r.selects(key, o) {
+			objects = append(objects, o)
+		}
+	}
+	return objects
+}
+
+func (s *apiServer) write(r request, body io.ReadCloser) (*http.Response, error) {
+	defer body.Close()
+	o := &unstructured.Unstructured{}
+	if err := json.NewDecoder(body).Decode(o); err != nil {
+		return nil, err
+	}
+	key := objectKey{r.resource, r.namespace, o.GetName()}
+	if stored := s.objects[key]; stored != nil && stored.GetResourceVersion() != o.GetResourceVersion() {
+		return failure(http.StatusConflict, metav1.StatusReasonConflict)
+	}
+	s.store(key, o)
+	return respond(http.StatusOK, o)
+}
+
+func (s *apiServer) store(key objectKey, o *unstructured.Unstructured) {
+	c := change{key: key, eventType: watch.Modified, object: o}
+	if s.objects[key] == nil {
+		c.eventType = watch.Added
+	}
+	s.history = append(s.history, c)
+	o.SetResourceVersion(strconv.Itoa(len(s.history)))
+	s.objects[key] = o
+	for w := range s.watches {
+		if s.rejected == nil || !s.rejected(w.request) {
+			w.send(c)
+		}
+	}
+}
+
+func (w *watcher) send(c change) {
+	if w.request.selects(c.key, c.object) {
+		w.changes <- c
+	}
+}
+
+// watch streams the changes after a resourceVersion, until ctx is canceled.
+func (s *apiServer) watch(ctx context.Context, r request, resourceVersion string) (*http.Response, error) {
+	since, err := strconv.Atoi(resourceVersion)
+	if err != nil {
+		return failure(http.StatusBadRequest, metav1.StatusReasonBadRequest)
+	}
+	w := &watcher{request: r, changes: make(chan change, 100)} // more than any test makes at once
+	for _, c := range s.history[since:] {
+		w.send(c)
+	}
+	s.watches[w] = true
+	context.AfterFunc(ctx, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.watches, w)
+		close(w.changes)
+	})
+
+	body, writer := io.Pipe()
+	go func() {
+		defer writer.Close()
+		for c := range w.changes {
+			if json.NewEncoder(writer).Encode(map[string]any{"type": c.eventType, "object": c.object}) != nil {
+				return // the client has closed the body
+			}
+		}
+	}()
+	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {runtime.ContentTypeJSON}}, Body: body}, nil
+}
+
+func respond(code int, body any) (*http.Response, error) {
+	response := httptest.NewRecorder()
+	response.Header().Set("Content-Type", runtime.ContentTypeJSON)
+	response.WriteHeader(code)
+	if err := json.NewEncoder(response).Encode(body); err != nil {
+		return nil, err
+	}
+	return response.Result(), nil
+}
+
+func failure(code int32, reason metav1.StatusReason) (*http.Response, error) {
+	return respond(int(code), metav1.Status{
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"},
+		Status:   metav1.StatusFailure,
+		Code:     code,
+		Reason:   reason,
+		Message:  string(reason),
+	})
+}

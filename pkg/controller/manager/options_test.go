@@ -1,0 +1,138 @@
+package manager
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"k8s.io/client-go/rest"
+)
+
+func TestDefaultOptions(t *testing.T) {
+	want := &Options{
+		Name:                 "test",
+		Version:              "dev",
+		LeaderElection:       true,
+		CanaryInterval:       time.Minute,
+		CanaryUnhealthyAfter: 5 * time.Minute,
+		Workers:              4,
+		ReconcileTimeout:     15 * time.Minute,
+		RetryMaxDelay:        30 * time.Second,
+		ShutdownTimeout:      30 * time.Second,
+		HealthAddress:        ":8081",
+		MetricsAddress:       ":8080",
+		DebugAddress:         "127.0.0.1:8082",
+	}
+	if diff := cmp.Diff(want, parseOptions(t)); diff != "" {
+		t.Errorf("options (-want +got):\n%s", diff)
+	}
+}
+
+func TestNamespacesFlagSkipsEmptyItems(t *testing.T) {
+	got := parseOptions(t, "--namespaces=prod,,test,").Namespaces
+	if diff := cmp.Diff([]string{"prod", "test"}, got); diff != "" {
+		t.Errorf("namespaces (-want +got):\n%s", diff)
+	}
+}
+
+func TestValidateNamesTheInvalidFlag(t *testing.T) {
+	tests := []struct{ name, flag, wantErr string }{
+		{"valid namespaces", "--namespaces=prod,test", ""},
+		{"space in the namespaces", "--namespaces=prod, test", `--namespaces: " test" is not the name of a namespace`},
+		{"valid shard", "--shard=blue", ""},
+		{"all shards", "--shard=*", ""},
+		{"upper case in the shard", "--shard=Blue", "--shard=Blue: want at most 63 lower-case letters"},
+		{"shard too long", "--shard=" + strings.Repeat("x", 64), "want at most 63 lower-case letters"},
+		{"shard named like a canary", "--shard=blue-canary", "--shard=blue-canary: want a name that does not end in -canary"},
+		{"no workers", "--workers=0", "--workers: want more than 0"},
+		{"no reconcile timeout", "--reconcile-timeout=0", "--reconcile-timeout: want more than 0"},
+		{"no backoff", "--retry-max-delay=0", "--retry-max-delay: want more than 0"},
+		{"no shutdown timeout", "--shutdown-timeout=0", "--shutdown-timeout: want more than 0"},
+		{"no canary", "--watch-canary-interval=0", ""},
+		{"unhealthy after two canary writes", "--watch-canary-unhealthy-after=2m", ""},
+		{"unhealthy before two canary writes", "--watch-canary-unhealthy-after=119s", "want at least twice --watch-canary-interval"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			checkError(t, "Validate", parseOptions(t, test.flag).Validate(), test.wantErr)
+		})
+	}
+}
+
+func TestNewRejectsAnInvalidName(t *testing.T) {
+	o := parseOptions(t)
+	o.Name = "My Operator"
+
+	_, err := New(o)
+
+	checkError(t, "New", err, `manager name "My Operator": want at most 63 lower-case letters`)
+}
+
+func TestNewRejectsAMissingKubeconfig(t *testing.T) {
+	_, err := New(parseOptions(t, "--kubeconfig="+filepath.Join(t.TempDir(), "missing")))
+
+	checkError(t, "New", err, "load --kubeconfig")
+}
+
+const kubeconfig = `
+apiVersion: v1
+kind: Config
+current-context: test
+contexts: [{name: test, context: {cluster: test, namespace: from-kubeconfig}}]
+clusters: [{name: test, cluster: {server: "https://from-kubeconfig"}}]
+`
+
+func TestLoadConfig(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "kubeconfig")
+	if err := os.WriteFile(file, []byte(kubeconfig), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// Ignore the kubeconfig or the pod that the test runs with.
+	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "missing"))
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+
+	type result struct{ Host, UserAgent, LeaseNamespace string }
+	tests := []struct {
+		name   string
+		args   []string
+		config *rest.Config
+		want   result
+	}{
+		{
+			name: "the kubeconfig gives the server and the namespace",
+			args: []string{"--kubeconfig=" + file},
+			want: result{"https://from-kubeconfig", "test/dev", "from-kubeconfig"},
+		},
+		{
+			name: "a flag overrides the namespace",
+			args: []string{"--kubeconfig=" + file, "--leader-election-namespace=from-flag"},
+			want: result{"https://from-kubeconfig", "test/dev", "from-flag"},
+		},
+		{
+			name:   "Config needs no kubeconfig",
+			config: &rest.Config{Host: "https://from-config"},
+			want:   result{"https://from-config", "test/dev", "default"},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			o := parseOptions(t, test.args...)
+			o.Config = test.config
+
+			config, err := o.loadConfig()
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if diff := cmp.Diff(test.want, result{config.Host, config.UserAgent, o.LeaderElectionNamespace}); diff != "" {
+				t.Errorf("config (-want +got):\n%s", diff)
+			}
+			if config == test.config {
+				t.Error("got the caller's Config, want a copy")
+			}
+		})
+	}
+}
