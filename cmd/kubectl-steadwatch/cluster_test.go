@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -8,20 +9,31 @@ import (
 	"testing"
 )
 
-// The rest of the plugin is tested in hack/system, with kubectl and an API server.
-func TestResponseOfAForgedLeader(t *testing.T) {
-	query := func(response string) (string, error) {
-		pod := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, response) }))
-		defer pod.Close()
-		var lease object
-		c := &cluster{forwarded: map[string]string{lease.String(): pod.Listener.Addr().String()}}
-		return c.query(t.Context(), "queue", nil, lease)
+// A tenant's pod can pose as a leader, so its response is untrusted. The rest of the plugin is tested in hack/system,
+// with kubectl and an API server.
+
+// queryLeader queries a leader that is already forwarded, and that responds with body.
+func queryLeader(t *testing.T, body string) (string, error) {
+	pod := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
+	defer pod.Close()
+	var lease object
+	c := &cluster{forwarded: map[string]string{lease.String(): pod.Listener.Addr().String()}}
+	return c.query(t.Context(), "queue", nil, lease)
+}
+
+func TestQueryReplacesControlCharacters(t *testing.T) {
+	got, err := queryLeader(t, "✓ a\rb\x1b[2K\u009bc\b\n")
+	if err != nil {
+		t.Fatal(err)
 	}
-	const want = "✓ a?b?[2K?c?\n"
-	if got, err := query("✓ a\rb\x1b[2K\u009bc\b\n"); got != want || err != nil {
-		t.Errorf("got %q, %v, want %q", got, err, want)
+	if want := "✓ a?b?[2K?c?\n"; got != want {
+		t.Errorf("got the response %q, want %q", got, want)
 	}
-	if _, err := query(strings.Repeat("x", 17<<20)); err == nil {
-		t.Error("a response of 17 MiB was accepted")
+}
+
+func TestQueryRejectsAResponseOver16MiB(t *testing.T) {
+	got, err := queryLeader(t, strings.Repeat("x", 16<<20+1))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); !tooLarge {
+		t.Errorf("got %d bytes and the error %v, want a MaxBytesError", len(got), err)
 	}
 }
