@@ -16,9 +16,9 @@ const alertsFile = "../../manifests/monitoring/prometheusrule.yaml"
 func testRules(t *testing.T, cases string) {
 	promtool := tool(t, "promtool")
 	text := read(t, alertsFile)
-	command := regexp.MustCompile(`#   (sed .*) >`).FindStringSubmatch(text)[1] // as people are told there
+	command := regexp.MustCompile(`#   (sed .*) >`).FindStringSubmatch(text)[1] // which that file recommends
 	if !strings.Contains(read(t, "../../docs/operate.md"), command) {
-		t.Error("docs/operate.md has another command than " + alertsFile)
+		t.Errorf("docs/operate.md lacks the command %q of %s", command, alertsFile)
 	}
 	sed := exec.Command("sh", "-c", command)
 	sed.Dir = "../.."
@@ -36,18 +36,21 @@ func testRules(t *testing.T, cases string) {
 		run := exec.Command(promtool, args...)
 		run.Dir = dir
 		if out, err := run.CombinedOutput(); err != nil {
-			t.Errorf("%v: %s", err, out)
+			t.Errorf("%s: got %v, want success:\n%s", run, err, out)
 		}
 	}
 }
 
-func TestAlerts(t *testing.T) { testRules(t, read(t, "testdata/alerts.yaml")) }
+func TestAlerts(t *testing.T) {
+	t.Parallel()
+	testRules(t, read(t, "testdata/alerts.yaml"))
+}
 
 func TestEachAlertHasARunbook(t *testing.T) {
 	text := read(t, alertsFile)
 	runbooks := regexp.MustCompile(`runbook_url: .*/main/(.*)`).FindAllStringSubmatch(text, -1)
 	if alerts := strings.Count(text, "- alert: "); alerts != len(runbooks) {
-		t.Errorf("%d alerts have %d runbooks", alerts, len(runbooks))
+		t.Errorf("got %d runbooks, want one for each of %d alerts", len(runbooks), alerts)
 	}
 	for _, runbook := range runbooks {
 		read(t, "../../"+runbook[1])

@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/cache"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -20,94 +21,108 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 	networkingclient "github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/typed/networking/v1alpha1"
 )
 
-func (w *world) applicationRoutes() networkingclient.ApplicationRouteInterface {
-	return versioned.NewForConfigOrDie(w.control.Config()).NetworkingV1alpha1().ApplicationRoutes(w.ns)
+func (f *fixture) applicationRoutes() networkingclient.ApplicationRouteInterface {
+	return versioned.NewForConfigOrDie(f.control.Config()).NetworkingV1alpha1().ApplicationRoutes(f.ns)
 }
 
-func (w *world) gatewayAPI() gatewayclient.GatewayV1Interface {
-	return gatewayversioned.NewForConfigOrDie(w.control.Config()).GatewayV1()
+// untypedRoutes is a client that can read and write undecodable ApplicationRoutes.
+func (f *fixture) untypedRoutes() dynamic.ResourceInterface {
+	return dynamic.NewForConfigOrDie(f.control.Config()).Resource(applicationroute.Resource).Namespace(f.ns)
+}
+
+func (f *fixture) gatewayAPI() gatewayclient.GatewayV1Interface {
+	return gatewayversioned.NewForConfigOrDie(f.control.Config()).GatewayV1()
 }
 
 // createRoute makes a route to port 80 of these Services. All have the same hostname: who gets it is for the gateway to say.
-func (w *world) createRoute(name, tlsSecret string, services ...string) {
-	w.Helper()
+func (f *fixture) createRoute(name, tlsSecret string, services ...string) {
+	f.Helper()
 	route := &networking.ApplicationRoute{ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: networking.ApplicationRouteSpec{Hostnames: []string{"shop.example.com"}, TLSSecret: tlsSecret}}
 	for _, s := range services {
 		route.Spec.Backends = append(route.Spec.Backends, networking.Backend{Service: s, Port: 80})
 	}
-	_, err := w.applicationRoutes().Create(w.Context(), route, metav1.CreateOptions{})
-	w.must(err)
+	_, err := f.applicationRoutes().Create(f.Context(), route, metav1.CreateOptions{})
+	f.must(err)
 }
 
-func (w *world) patchRoute(spec string) {
-	w.Helper()
-	_, err := w.applicationRoutes().Patch(w.Context(), "web", types.MergePatchType, []byte(`{"spec":`+spec+`}`), metav1.PatchOptions{})
-	w.must(err)
+func (f *fixture) patchRoute(spec string) {
+	f.Helper()
+	_, err := f.applicationRoutes().Patch(f.Context(), "web", types.MergePatchType, []byte(`{"spec":`+spec+`}`), metav1.PatchOptions{})
+	f.must(err)
 }
 
-func (w *world) createService(name string, port int32) {
-	w.Helper()
-	_, err := w.kube.CoreV1().Services(w.ns).Create(w.Context(), &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: port}}}}, metav1.CreateOptions{})
-	w.must(err)
-	w.cached("services", name)
+func (f *fixture) createService(name string, port int32) {
+	f.Helper()
+	service := &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: port}}},
+	}
+	_, err := f.services().Create(f.Context(), service, metav1.CreateOptions{})
+	f.must(err)
+	f.waitUntilCached("services", name)
 }
 
-func (w *world) createSecret(name string) {
-	w.Helper()
-	_, err := w.kube.CoreV1().Secrets(w.ns).Create(w.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
-	w.must(err)
-	w.cached("secrets", name)
+func (f *fixture) createSecret(name string) {
+	f.Helper()
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	_, err := f.kube.CoreV1().Secrets(f.ns).Create(f.Context(), secret, metav1.CreateOptions{})
+	f.must(err)
+	f.waitUntilCached("secrets", name)
 }
 
-// cached waits until the controllers know an object, so that the next one does not find it missing at first.
-func (w *world) cached(resource, name string) {
-	w.Helper()
-	if w.informers == nil { // no controllers run in this process
+// waitUntilCached waits until the ApplicationRoute controller has an object, so that a route does not find it missing.
+func (f *fixture) waitUntilCached(resourceName, name string) {
+	f.Helper()
+	if f.controllers == nil {
 		return
 	}
-	w.eventually(name+" to be cached", func() string {
-		for _, i := range w.shown[1].Informers {
-			if _, cached, _ := i.GetStore().GetByKey(w.ns + "/" + name); i.String() == resource && !cached {
-				return "not yet"
+	poll.Eventually(f, resourceName+"/"+name+" to be cached", func() error {
+		for _, i := range f.controllers.routes.Informers {
+			if _, found, _ := i.GetStore().GetByKey(f.ns + "/" + name); i.String() == resourceName && !found {
+				return fmt.Errorf("got %q, want it among them", i.GetStore().ListKeys())
 			}
 		}
-		return ""
+		return nil
 	})
 }
 
-func (w *world) routeCondition(kind, want string) (message string) {
-	w.Helper()
-	return w.conditionOf(kind, want, func() (metav1.Object, int64, []metav1.Condition) {
-		route, err := w.applicationRoutes().Get(w.Context(), "web", metav1.GetOptions{})
-		w.must(err)
-		return route, route.Status.ObservedGeneration, route.Status.Conditions
+// waitForRouteCondition is waitForCondition for the ApplicationRoute.
+func (f *fixture) waitForRouteCondition(conditionType, want string) (message string) {
+	f.Helper()
+	poll.Eventually(f, "the ApplicationRoute's condition "+conditionType, func() error {
+		r, err := f.applicationRoutes().Get(f.Context(), "web", metav1.GetOptions{})
+		f.must(err)
+		message, err = matchCondition(r.Status.Conditions, conditionType, want, r.Status.ObservedGeneration, r.Generation)
+		return err
 	})
+	return message
 }
 
-func (w *world) httpRoute(what string, f func(*gatewayv1.HTTPRoute) bool) (route *gatewayv1.HTTPRoute) {
-	w.Helper()
-	w.eventually("HTTPRoute: "+what, func() (got string) {
-		var err error
-		if route, err = w.gatewayAPI().HTTPRoutes(w.ns).Get(w.Context(), "web", metav1.GetOptions{}); err != nil {
-			return err.Error()
+// waitForHTTPRoute waits until the HTTPRoute matches, which want puts in words.
+func (f *fixture) waitForHTTPRoute(want string, matches func(*gatewayv1.HTTPRoute) bool) (route *gatewayv1.HTTPRoute) {
+	f.Helper()
+	poll.Eventually(f, "the HTTPRoute", func() (err error) {
+		if route, err = f.gatewayAPI().HTTPRoutes(f.ns).Get(f.Context(), "web", metav1.GetOptions{}); err != nil {
+			return err
 		}
-		if !f(route) {
-			return fmt.Sprintf("%+v", route.Spec)
+		if !matches(route) {
+			return fmt.Errorf("got %s, want: %s", toJSON(route.Spec), want)
 		}
-		return ""
+		return nil
 	})
 	return route
 }
 
-// said returns conditions from words such as "Accepted=False:NotAllowed".
-func said(generation int64, words string) (all []metav1.Condition) {
+// parseConditions returns conditions from words such as "Accepted=False:NotAllowed".
+func parseConditions(generation int64, words string) (all []metav1.Condition) {
 	for word := range strings.FieldsSeq(words) {
 		kind, status, _ := strings.Cut(word, "=")
 		status, reason, _ := strings.Cut(status, ":")
@@ -120,46 +135,53 @@ func said(generation int64, words string) (all []metav1.Condition) {
 	return all
 }
 
-// gatewaySays plays the gateway. It reports on the ListenerSet and its first listener if there is one, then on the HTTPRoute.
-func (w *world) gatewaySays(httpRoute, listenerSet, listener string) {
-	w.Helper()
-	w.eventually("the gateway to report on the ListenerSet", func() string {
-		if listenerSet == "" {
-			return ""
-		}
-		set, err := w.gatewayAPI().ListenerSets(w.ns).Get(w.Context(), "web", metav1.GetOptions{})
+// reportAsGateway writes conditions as a gateway does: of the ListenerSet and its first listener, unless those are "", and
+// then of the HTTPRoute.
+func (f *fixture) reportAsGateway(httpRoute, listenerSet, listener string) {
+	f.Helper()
+	if listenerSet != "" {
+		listenerSets := f.gatewayAPI().ListenerSets(f.ns)
+		poll.Eventually(f, "the ListenerSet's status to be written", func() error {
+			set, err := listenerSets.Get(f.Context(), "web", metav1.GetOptions{})
+			if err != nil {
+				return err
+			}
+			set.Status = gatewayv1.ListenerSetStatus{Conditions: parseConditions(set.Generation, listenerSet)}
+			if listener != "" {
+				conditions := parseConditions(set.Generation, listener)
+				set.Status.Listeners = []gatewayv1.ListenerEntryStatus{{Name: set.Spec.Listeners[0].Name, Conditions: conditions}}
+			}
+			_, err = listenerSets.UpdateStatus(f.Context(), set, metav1.UpdateOptions{})
+			return err
+		})
+	}
+	routes := f.gatewayAPI().HTTPRoutes(f.ns)
+	poll.Eventually(f, "the HTTPRoute's status to be written", func() error {
+		route, err := routes.Get(f.Context(), "web", metav1.GetOptions{})
 		if err != nil {
-			return err.Error()
+			return err
 		}
-		set.Status.Conditions = said(set.Generation, listenerSet)
-		set.Status.Listeners = nil
-		if listener != "" {
-			set.Status.Listeners = []gatewayv1.ListenerEntryStatus{{Name: set.Spec.Listeners[0].Name, Conditions: said(set.Generation, listener)}}
-		}
-		if _, err := w.gatewayAPI().ListenerSets(w.ns).UpdateStatus(w.Context(), set, metav1.UpdateOptions{}); err != nil {
-			return err.Error()
-		}
-		return ""
-	})
-	w.eventually("the gateway to report on the HTTPRoute", func() string {
-		route := w.httpRoute("there", func(*gatewayv1.HTTPRoute) bool { return true })
-		route.Status.Parents = []gatewayv1.RouteParentStatus{{ControllerName: "example.com/gateway", ParentRef: route.Spec.ParentRefs[0], Conditions: said(route.Generation, httpRoute)}}
-		if _, err := w.gatewayAPI().HTTPRoutes(w.ns).UpdateStatus(w.Context(), route, metav1.UpdateOptions{}); err != nil {
-			return err.Error()
-		}
-		return ""
+		route.Status.Parents = []gatewayv1.RouteParentStatus{{
+			ControllerName: "example.com/gateway",
+			ParentRef:      route.Spec.ParentRefs[0],
+			Conditions:     parseConditions(route.Generation, httpRoute),
+		}}
+		_, err = routes.UpdateStatus(f.Context(), route, metav1.UpdateOptions{})
+		return err
 	})
 }
 
 const accepted = "Accepted=True ResolvedRefs=True"
 
 func TestRouteIsRendered(t *testing.T) {
-	w := newWorld(t)
-	w.createService("shop", 80)
-	w.createService("canary", 8080)
-	w.createSecret("tls")
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createService("shop", 80)
+	f.createService("canary", 8080)
+	f.createSecret("tls")
 	route := &unstructured.Unstructured{}
-	w.must(yaml.Unmarshal([]byte(`
+	f.must(yaml.Unmarshal([]byte(`
 apiVersion: networking.tejo.dev/v1alpha1
 kind: ApplicationRoute
 metadata:
@@ -178,19 +200,21 @@ spec:
   tlsSecret: tls
   timeout: 1500ms
 `), route))
-	_, err := dynamic.NewForConfigOrDie(w.control.Config()).Resource(resource).Namespace(w.ns).Create(t.Context(), route, metav1.CreateOptions{})
-	w.must(err)
-	w.routeCondition("Progressing", "True WaitingForGateway")
-	w.expectWrites("PATCH listenersets/web 201, PATCH httproutes/web 201, PUT applicationroutes/web/status 200")
-	w.gatewaySays(accepted, "Accepted=True Programmed=True", "Accepted=True Conflicted=False")
-	w.routeCondition("Ready", "True Accepted")
+	_, err := f.untypedRoutes().Create(t.Context(), route, metav1.CreateOptions{})
+	f.must(err)
+	f.waitForRouteCondition("Progressing", "True WaitingForGateway")
+	f.expectWrites("PATCH listenersets/web 201", "PATCH httproutes/web 201", "PUT applicationroutes/web/status 200")
+	f.reportAsGateway(accepted, "Accepted=True Programmed=True", "Accepted=True Conflicted=False")
+	f.waitForRouteCondition("Ready", "True Accepted")
 	spec := func(o any, want string) {
 		t.Helper()
-		if got, _ := yaml.Marshal(o); string(got) != want[1:] {
-			t.Errorf("%s", got)
+		got, err := yaml.Marshal(o)
+		f.must(err)
+		if diff := cmp.Diff(want[1:], string(got)); diff != "" {
+			t.Errorf("%T (-want +got):\n%s", o, diff)
 		}
 	}
-	httpRoute := w.httpRoute("there", func(*gatewayv1.HTTPRoute) bool { return true })
+	httpRoute := f.waitForHTTPRoute("there", exists)
 	spec(httpRoute.Spec, `
 hostnames:
 - shop.example.com
@@ -199,7 +223,7 @@ parentRefs:
 - group: gateway.networking.k8s.io
   kind: ListenerSet
   name: web
-  namespace: `+w.ns+`
+  namespace: `+f.ns+`
 rules:
 - backendRefs:
   - group: ""
@@ -219,8 +243,8 @@ rules:
   timeouts:
     request: 1s500ms
 `)
-	listenerSet, err := w.gatewayAPI().ListenerSets(w.ns).Get(t.Context(), "web", metav1.GetOptions{})
-	w.must(err)
+	listenerSet, err := f.gatewayAPI().ListenerSets(f.ns).Get(t.Context(), "web", metav1.GetOptions{})
+	f.must(err)
 	spec(listenerSet.Spec, `
 listeners:
 - allowedRoutes:
@@ -256,194 +280,227 @@ parentRef:
   namespace: gateways
 `)
 
-	w.written()
-	w.stop()
-	w.reads = 0
-	w.start()
-	w.expectWrites("")
-	if w.reads > 0 {
-		t.Errorf("%d reads after a restart", w.reads)
-	}
+	f.settle()
+	f.restartControllers()
+	f.expectWrites()
+	f.check("reads after a restart", equal(f.requests.takeReads(), 0))
 
 	// Without the Secret the HTTPRoute moves to the Gateway before the ListenerSet is deleted.
-	w.patchRoute(`{"tlsSecret": null, "gateway": {"name": "own"}}`)
-	w.httpRoute("of the Gateway in its own namespace", func(r *gatewayv1.HTTPRoute) bool {
+	f.patchRoute(`{"tlsSecret": null, "gateway": {"name": "own"}}`)
+	f.waitForHTTPRoute("of the Gateway in its own namespace", func(r *gatewayv1.HTTPRoute) bool {
 		p := r.Spec.ParentRefs[0]
-		return *p.Kind == "Gateway" && string(*p.Namespace) == w.ns && p.Name == "own"
+		return *p.Kind == "Gateway" && string(*p.Namespace) == f.ns && p.Name == "own"
 	})
-	if got := w.written(); !strings.HasPrefix(got, "PATCH httproutes/web 200, DELETE listenersets/web 200, PUT applicationroutes/web/status 200") {
-		t.Error(got)
+	want := []string{"PATCH httproutes/web 200", "DELETE listenersets/web 200", "PUT applicationroutes/web/status 200"}
+	if got := f.settle(); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
+		t.Errorf("got the writes %q, want them to start with %q", got, want)
 	}
 	// With a Secret it stays there until the gateway has accepted the ListenerSet.
-	w.patchRoute(`{"tlsSecret": "tls", "gateway": null}`)
-	w.routeCondition("Progressing", "True WaitingForGateway")
-	w.expectWrites("PATCH listenersets/web 201, PUT applicationroutes/web/status 200")
+	f.patchRoute(`{"tlsSecret": "tls", "gateway": null}`)
+	f.waitForRouteCondition("Progressing", "True WaitingForGateway")
+	f.expectWrites("PATCH listenersets/web 201", "PUT applicationroutes/web/status 200")
 }
 
 func TestRouteSaysWhatTheGatewaySays(t *testing.T) {
-	w := newWorld(t)
-	w.createService("shop", 80)
-	w.createRoute("web", "tls", "shop")
-	w.createSecret("tls")
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createService("shop", 80)
+	f.createRoute("web", "tls", "shop")
+	f.createSecret("tls")
 	const programmed, taken = "Accepted=True Programmed=True", "Accepted=False:Invalid Conflicted=True:HostnameConflict"
+	// These are steps, not independent cases: each replaces the status that the one before has caused.
 	for _, c := range []struct{ httpRoute, listenerSet, listener, condition, reason, message string }{
-		{accepted, programmed, programmed, "Ready", "Accepted", "the gateway has accepted the route"},
-		{"Accepted=False:NotAllowedByListeners", programmed, "", "Degraded", "NotAllowedByListeners", "HTTPRoute: says NotAllowedByListeners"},
-		{"Accepted=Unknown:Pending", programmed, "", "Progressing", "Pending", "HTTPRoute: says Pending"},
-		{"Programmed=True", programmed, "", "Progressing", "WaitingForGateway", "Gateway gateways/public has not reported on the latest HTTPRoute. Check that its controller runs and supports HTTPRoutes."},
-		{"Accepted=False:NoMatchingParent", "Accepted=True Programmed=False:ParentNotProgrammed", "", "Progressing", "ParentNotProgrammed", "ListenerSet: says ParentNotProgrammed"},
-		{accepted, "Accepted=False:NotAllowed", "", "Degraded", "NotAllowed", "ListenerSet: says NotAllowed"},
-		{accepted, programmed, taken, "Degraded", "HostnameConflict", "listener exact.shop.example.com: says HostnameConflict"},
+		{
+			httpRoute: accepted, listenerSet: programmed, listener: programmed,
+			condition: "Ready", reason: "Accepted", message: "the gateway has accepted the route",
+		},
+		{
+			httpRoute: "Accepted=False:NotAllowedByListeners", listenerSet: programmed,
+			condition: "Degraded", reason: "NotAllowedByListeners", message: "HTTPRoute: says NotAllowedByListeners",
+		},
+		{
+			httpRoute: "Accepted=Unknown:Pending", listenerSet: programmed,
+			condition: "Progressing", reason: "Pending", message: "HTTPRoute: says Pending",
+		},
+		{
+			httpRoute: "Programmed=True", listenerSet: programmed,
+			condition: "Progressing", reason: "WaitingForGateway",
+			message: "Gateway gateways/public has not reported on the latest HTTPRoute. " +
+				"Check that its controller runs and supports HTTPRoutes.",
+		},
+		{
+			httpRoute: "Accepted=False:NoMatchingParent", listenerSet: "Accepted=True Programmed=False:ParentNotProgrammed",
+			condition: "Progressing", reason: "ParentNotProgrammed", message: "ListenerSet: says ParentNotProgrammed",
+		},
+		{
+			httpRoute: accepted, listenerSet: "Accepted=False:NotAllowed",
+			condition: "Degraded", reason: "NotAllowed", message: "ListenerSet: says NotAllowed",
+		},
+		{
+			httpRoute: accepted, listenerSet: programmed, listener: taken,
+			condition: "Degraded", reason: "HostnameConflict", message: "listener exact.shop.example.com: says HostnameConflict",
+		},
 	} {
-		w.gatewaySays(c.httpRoute, c.listenerSet, c.listener)
-		if got := w.routeCondition(c.condition, "True "+c.reason); got != c.message {
-			t.Errorf("%+v: %s", c, got)
-		}
+		f.reportAsGateway(c.httpRoute, c.listenerSet, c.listener)
+		poll.Eventually(t, "the message for "+c.reason, func() error {
+			return equal(f.waitForRouteCondition(c.condition, "True "+c.reason), c.message)
+		})
 		for _, other := range []string{"Ready", "Progressing"} {
 			if other != c.condition {
-				w.routeCondition(other, "False "+c.reason)
+				f.waitForRouteCondition(other, "False "+c.reason)
 			}
 		}
 	}
-	w.gatewaySays(accepted, programmed, programmed)
-	w.routeCondition("Ready", "True Accepted")
-	w.patchRoute(`{"hostnames": ["other.example.com"]}`) // which the gateway has not seen yet
-	w.routeCondition("Ready", "False WaitingForGateway")
+	f.reportAsGateway(accepted, programmed, programmed)
+	f.waitForRouteCondition("Ready", "True Accepted")
+	f.patchRoute(`{"hostnames": ["other.example.com"]}`) // which the gateway has not seen yet
+	f.waitForRouteCondition("Ready", "False WaitingForGateway")
 }
 
 func TestRouteDependencies(t *testing.T) {
-	w := newWorld(t)
-	w.createService("b", 8080)
-	w.createRoute("web", "tls", "a", "b")
-	w.createRoute("same", "", "a")
-	w.createRoute("other", "", "c")
-	w.eventually("what is missing", func() string {
-		got := w.routeCondition("DependenciesReady", "False ServiceMissing")
-		return strings.TrimPrefix(got, `Service "a" does not exist, Service "b" has no port 80, Secret "tls" does not exist. Create what is missing, or change the spec.`)
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createService("b", 8080)
+	f.createRoute("web", "tls", "a", "b")
+	f.createRoute("same", "", "a")
+	f.createRoute("other", "", "c")
+	poll.Eventually(t, "the message to name all that is missing", func() error {
+		const want = `Service "a" does not exist, Service "b" has no port 80, Secret "tls" does not exist. ` +
+			"Create what is missing, or change the spec."
+		return equal(f.waitForRouteCondition("DependenciesReady", "False ServiceMissing"), want)
 	})
-	w.routeCondition("Ready", "False ServiceMissing")
-	w.routeCondition("Degraded", "False AsExpected")
-	for _, e := range w.routes.queue.Entries() {
+	f.waitForRouteCondition("Ready", "False ServiceMissing")
+	f.waitForRouteCondition("Degraded", "False AsExpected")
+	for _, e := range f.controllers.routes.Queue.Entries() {
 		if e.Last.ConsecutiveFailures > 0 {
-			t.Errorf("something missing is an error: %+v", e)
+			t.Errorf("got the queue entry %+v, want no failure for a missing dependency", e)
 		}
 	}
-	wakes := func(want ...string) {
-		t.Helper()
-		w.written()
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		slices.Sort(w.reconciled)
-		if got := slices.Compact(w.reconciled); !slices.Equal(got, want) {
-			t.Errorf("reconciled: %v, want %v", got, want)
-		}
-		w.reconciled = nil
-	}
-	w.cached("httproutes.gateway.networking.k8s.io", "same")
-	w.cached("httproutes.gateway.networking.k8s.io", "other")
-	w.cached("httproutes.gateway.networking.k8s.io", "web")
-	w.cached("listenersets.gateway.networking.k8s.io", "web")
-	wakes("other", "same", "web")
-	if all, err := w.gatewayAPI().HTTPRoutes(w.ns).List(t.Context(), metav1.ListOptions{}); err != nil || len(all.Items) != 3 {
-		t.Errorf("%d HTTPRoutes for one hostname: %v", len(all.Items), err)
-	}
-	services, secrets := w.kube.CoreV1().Services(w.ns), w.kube.CoreV1().Secrets(w.ns)
-	w.createService("a", 80)
-	wakes("same", "web")
-	_, err := services.Patch(t.Context(), "b", types.MergePatchType, []byte(`{"spec":{"ports":[{"port":80}]}}`), metav1.PatchOptions{})
-	w.must(err)
-	wakes("web")
-	w.routeCondition("DependenciesReady", "False SecretMissing")
-	const data = "c2VjcmV0"
-	_, err = secrets.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tls",
-		Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: data}}, StringData: map[string]string{"tls.key": data}}, metav1.CreateOptions{})
-	w.must(err)
-	wakes("web")
-	w.routeCondition("DependenciesReady", "True DependenciesFound")
-	w.must(services.Delete(t.Context(), "a", metav1.DeleteOptions{}))
-	wakes("same", "web")
-	w.routeCondition("DependenciesReady", "False ServiceMissing")
-	w.createService("a", 80)
-	wakes("same", "web")
-	w.routeCondition("DependenciesReady", "True DependenciesFound")
+	f.settle()
+	httpRoutes, err := f.gatewayAPI().HTTPRoutes(f.ns).List(t.Context(), metav1.ListOptions{})
+	f.must(err)
+	f.check("HTTPRoutes for one hostname", equal(len(httpRoutes.Items), 3))
 
-	for _, i := range w.informers {
+	f.restartControllers() // so that no event from the creation of a child causes a reconcile
+	seen := 0
+	expectReconciles := func(want ...string) {
+		t.Helper()
+		reconciled := func() error {
+			got := sets.New[string]()
+			for _, o := range f.controllers.routes.Queue.Recent()[seen:] {
+				got.Insert(o.Key.Name)
+			}
+			return equal(toJSON(sets.List(got)), toJSON(want))
+		}
+		poll.Eventually(t, "the reconciled routes", reconciled)
+		f.waitUntilIdle()
+		f.check("the reconciled routes", reconciled())
+		seen = len(f.controllers.routes.Queue.Recent())
+	}
+	expectReconciles("other", "same", "web")
+	services, secrets := f.services(), f.kube.CoreV1().Secrets(f.ns)
+	f.createService("a", 80)
+	expectReconciles("same", "web")
+	_, err = services.Patch(t.Context(), "b", types.MergePatchType, []byte(`{"spec":{"ports":[{"port":80}]}}`), metav1.PatchOptions{})
+	f.must(err)
+	expectReconciles("web")
+	f.waitForRouteCondition("DependenciesReady", "False SecretMissing")
+	const data = "c2VjcmV0"
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Name: "tls", Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: data}},
+		StringData: map[string]string{"tls.key": data},
+	}
+	_, err = secrets.Create(t.Context(), secret, metav1.CreateOptions{})
+	f.must(err)
+	expectReconciles("web")
+	f.waitForRouteCondition("DependenciesReady", "True DependenciesFound")
+	f.must(services.Delete(t.Context(), "a", metav1.DeleteOptions{}))
+	expectReconciles("same", "web")
+	f.waitForRouteCondition("DependenciesReady", "False ServiceMissing")
+	f.createService("a", 80)
+	expectReconciles("same", "web")
+	f.waitForRouteCondition("DependenciesReady", "True DependenciesFound")
+
+	for _, i := range f.controllers.informers {
 		if i.String() == "secrets" {
 			if cached := fmt.Sprint(i.GetStore().List()...); !strings.Contains(cached, "tls") || strings.Contains(cached, data) {
-				t.Error(cached)
+				t.Errorf("got %s in the cache, want the Secret tls without its data", cached)
 			}
 		}
 	}
-	w.stop()
-	w.must(secrets.Delete(t.Context(), "tls", metav1.DeleteOptions{}))
-	w.routes.TLSSecrets = false
-	w.start()
-	w.expectWrites("") // Secrets are not watched
+	f.settle()
+	f.stopControllers()
+	f.must(secrets.Delete(t.Context(), "tls", metav1.DeleteOptions{}))
+	f.routeOptions.TLSSecrets = false
+	f.startControllers()
+	f.expectWrites() // Secrets are not watched
 }
 
 func TestRouteWithoutGateway(t *testing.T) {
-	w := newWorld(t)
-	w.stop()
-	w.routes.DefaultGateway = cache.ObjectName{}
-	w.start()
-	w.createService("shop", 80)
-	w.createRoute("web", "", "shop")
-	w.routeCondition("Degraded", "True NoGateway")
-	w.routeCondition("Ready", "False NoGateway")
-	w.expectWrites("PUT applicationroutes/web/status 200")
-	w.patchRoute(`{"gateway": {"name": "public", "namespace": "gateways"}}`)
-	w.routeCondition("Degraded", "False AsExpected")
-	w.httpRoute("of that Gateway", func(r *gatewayv1.HTTPRoute) bool { return *r.Spec.ParentRefs[0].Namespace == "gateways" })
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.routeOptions.DefaultGateway = cache.ObjectName{}
+	f.startControllers()
+	f.createService("shop", 80)
+	f.createRoute("web", "", "shop")
+	f.waitForRouteCondition("Degraded", "True NoGateway")
+	f.waitForRouteCondition("Ready", "False NoGateway")
+	f.expectWrites("PUT applicationroutes/web/status 200")
+	f.patchRoute(`{"gateway": {"name": "public", "namespace": "gateways"}}`)
+	f.waitForRouteCondition("Degraded", "False AsExpected")
+	f.waitForHTTPRoute("of that Gateway", func(r *gatewayv1.HTTPRoute) bool { return *r.Spec.ParentRefs[0].Namespace == "gateways" })
 }
 
 func TestRouteChildrenOfOthers(t *testing.T) {
-	w := newWorld(t)
-	httpRoutes := w.gatewayAPI().HTTPRoutes(w.ns)
-	foreign, err := httpRoutes.Create(t.Context(), &gatewayv1.HTTPRoute{ObjectMeta: metav1.ObjectMeta{Name: "web"}}, metav1.CreateOptions{})
-	w.must(err)
-	w.createService("shop", 80)
-	w.createRoute("web", "", "shop")
-	if message := w.routeCondition("Degraded", "True AlreadyExists"); !strings.Contains(message, "controlled by nobody") {
-		t.Error(message)
-	}
-	w.httpRoute("untouched", func(r *gatewayv1.HTTPRoute) bool { return r.ResourceVersion == foreign.ResourceVersion })
-	w.must(httpRoutes.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	w.routeCondition("Degraded", "False AsExpected")
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	httpRoutes := f.gatewayAPI().HTTPRoutes(f.ns)
+	foreign := &gatewayv1.HTTPRoute{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
+	foreign, err := httpRoutes.Create(t.Context(), foreign, metav1.CreateOptions{})
+	f.must(err)
+	f.createService("shop", 80)
+	f.createRoute("web", "", "shop")
+	f.check("the message", contains(f.waitForRouteCondition("Degraded", "True AlreadyExists"), "controlled by nobody"))
+	f.waitForHTTPRoute("untouched", func(r *gatewayv1.HTTPRoute) bool { return r.ResourceVersion == foreign.ResourceVersion })
+	f.must(httpRoutes.Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.waitForRouteCondition("Degraded", "False AsExpected")
 
-	w.written()
-	_, err = httpRoutes.Patch(t.Context(), "web", types.MergePatchType, []byte(`{"metadata":{"labels":{"team":"shop"}},"spec":{"hostnames":["evil.example.com"]}}`), metav1.PatchOptions{FieldManager: "other"})
-	w.must(err)
-	w.httpRoute("ours, with what another manager has added", func(r *gatewayv1.HTTPRoute) bool {
+	f.settle()
+	drift := []byte(`{"metadata":{"labels":{"team":"shop"}},"spec":{"hostnames":["evil.example.com"]}}`)
+	_, err = httpRoutes.Patch(t.Context(), "web", types.MergePatchType, drift, metav1.PatchOptions{FieldManager: "other"})
+	f.must(err)
+	f.waitForHTTPRoute("ours, with what another manager has added", func(r *gatewayv1.HTTPRoute) bool {
 		return r.Spec.Hostnames[0] == "shop.example.com" && r.Labels["team"] == "shop"
 	})
-	w.expectWrites("PATCH httproutes/web 200")
-	w.must(httpRoutes.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	w.httpRoute("recreated", func(*gatewayv1.HTTPRoute) bool { return true })
+	f.expectWrites("PATCH httproutes/web 200")
+	f.must(httpRoutes.Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.waitForHTTPRoute("recreated", exists)
 }
 
 func TestRouteUndecodable(t *testing.T) {
-	w := newWorld(t)
-	w.createService("shop", 80)
-	w.createRoute("web", "", "shop")
-	w.routeCondition("Progressing", "True WaitingForGateway")
-	w.written()
-	untyped := dynamic.NewForConfigOrDie(w.control.Config()).Resource(resource).Namespace(w.ns)
-	_, err := untyped.Patch(t.Context(), "web", types.MergePatchType, []byte(`{"spec":{"timeout":"1","hostnames":["new.example.com"]}}`), metav1.PatchOptions{})
-	w.must(err)
-	w.eventually("the route to say so", func() string {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createService("shop", 80)
+	f.createRoute("web", "", "shop")
+	f.waitForRouteCondition("Progressing", "True WaitingForGateway")
+	f.settle()
+	untyped := f.untypedRoutes()
+	patch := []byte(`{"spec":{"timeout":"1","hostnames":["new.example.com"]}}`)
+	_, err := untyped.Patch(t.Context(), "web", types.MergePatchType, patch, metav1.PatchOptions{})
+	f.must(err)
+	poll.Eventually(t, "the status to name the field", func() error {
 		route, err := untyped.Get(t.Context(), "web", metav1.GetOptions{})
-		w.must(err)
-		if got := fmt.Sprint(route.Object["status"]); !strings.Contains(got, `/spec/timeout is "1": time: missing unit`) {
-			return got
-		}
-		return ""
+		f.must(err)
+		return contains(fmt.Sprint(route.Object["status"]), `/spec/timeout is "1": time: missing unit`)
 	})
-	if got := strings.ReplaceAll(w.written(), ", PATCH applicationroutes/web/status 409", ""); got != "PATCH applicationroutes/web/status 200" {
-		t.Error(got)
-	}
-	w.patchRoute(`{"timeout":"1s"}`)
-	w.routeCondition("Progressing", "True WaitingForGateway")
-	w.httpRoute("new", func(r *gatewayv1.HTTPRoute) bool { return r.Spec.Hostnames[0] == "new.example.com" })
+	f.expectOneStatusPatch("applicationroutes/web")
+	f.patchRoute(`{"timeout":"1s"}`)
+	f.waitForRouteCondition("Progressing", "True WaitingForGateway")
+	f.waitForHTTPRoute("new", func(r *gatewayv1.HTTPRoute) bool { return r.Spec.Hostnames[0] == "new.example.com" })
 }
 
 // The Gateway API comes and goes, twice.
@@ -451,45 +508,43 @@ func TestRouteWithoutGatewayAPI(t *testing.T) {
 	t.Parallel()
 	control := controlplane.ForTest(t, controlplane.Config{})
 	installCRDs(t, control)
-	crds := dynamic.NewForConfigOrDie(control.Config()).Resource(schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"})
+	crdResource := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+	crds := dynamic.NewForConfigOrDie(control.Config()).Resource(crdResource)
 	uninstall := func() {
 		t.Helper()
 		for _, name := range []string{"httproutes.gateway.networking.k8s.io", "listenersets.gateway.networking.k8s.io"} {
 			if err := crds.Delete(t.Context(), name, metav1.DeleteOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, name+" gone", func() bool {
-				_, err := crds.Get(t.Context(), name, metav1.GetOptions{})
-				return apierrors.IsNotFound(err)
-			})
+			poll.Eventually(t, name+" to be gone", func() error { return notFound(crds.Get(t.Context(), name, metav1.GetOptions{})) })
 		}
 	}
 	reinstall := func() {
 		t.Helper()
-		for _, file := range gatewayCRDs() {
+		for _, file := range gatewayCRDs(t) {
 			if err := control.ApplyFile(t.Context(), file); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	uninstall()
-	w := newWorldOn(t, control)
-	w.createService("shop", 80)
-	w.createRoute("web", "", "shop")
-	w.create()
+	f := newFixture(t, control)
+	f.startControllers()
+	f.createService("shop", 80)
+	f.createRoute("web", "", "shop")
+	f.createApp()
 	for range 2 {
-		if message := w.routeCondition("Ready", "False GatewayAPIMissing"); message != "the CRD httproutes.gateway.networking.k8s.io is not installed. Install or upgrade the Gateway API." {
-			t.Error(message)
-		}
-		w.condition("Ready", "False RollingOut")
-		w.rollOut()
-		w.condition("Ready", "True Available")
+		const want = "the CRD httproutes.gateway.networking.k8s.io is not installed. Install or upgrade the Gateway API."
+		poll.Eventually(t, "the message", func() error { return equal(f.waitForRouteCondition("Ready", "False GatewayAPIMissing"), want) })
+		f.waitForCondition("Ready", "False RollingOut")
+		f.rollOut()
+		f.waitForCondition("Ready", "True Available")
 		reinstall()
-		w.routeCondition("Progressing", "True WaitingForGateway")
-		w.httpRoute("there", func(*gatewayv1.HTTPRoute) bool { return true })
+		f.waitForRouteCondition("Progressing", "True WaitingForGateway")
+		f.waitForHTTPRoute("there", exists)
 		uninstall()
 		// The last event before the CRD goes is not always the HTTPRoute's deletion, so nothing else may enqueue the route.
-		w.patchRoute(`{"hostnames": ["new.example.com"]}`)
-		w.patch(`{"image": "web:2"}`)
+		f.patchRoute(`{"hostnames": ["new.example.com"]}`)
+		f.patchApp(`{"image": "web:2"}`)
 	}
 }

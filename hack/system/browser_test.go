@@ -3,7 +3,7 @@ package system
 import (
 	"bytes"
 	"context"
-	pixels "image"
+	"image"
 	"image/color"
 	"image/png"
 	"maps"
@@ -92,7 +92,7 @@ func (b *browser) picture(file string) {
 		}
 	}
 	frequent := slices.SortedFunc(maps.Keys(times), func(a, b color.Color) int { return times[b] - times[a] })
-	few := pixels.NewPaletted(area, frequent[:min(256, len(frequent))])
+	few := image.NewPaletted(area, frequent[:min(256, len(frequent))])
 	index := map[color.Color]uint8{}
 	for c := range times {
 		index[c] = uint8(few.Palette.Index(c))

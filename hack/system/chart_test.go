@@ -1,11 +1,9 @@
 package system
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -15,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 )
 
 const (
@@ -38,7 +37,7 @@ func comparableObjects(t *testing.T, manifests []byte) map[string]any {
 		}
 	}
 	if len(objects) == 0 {
-		t.Fatal("no objects")
+		t.Fatalf("got no objects in %q, want some", manifests)
 	}
 	return objects
 }
@@ -79,6 +78,7 @@ patches:
     - {op: add, path: /spec/template/spec/topologySpreadConstraints/0/topologyKey, value: zone}`},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			render := func(namespace string) []byte {
 				template := exec.Command(helm, "template", chart, chartImage, "--namespace", namespace, "--values=-")
 				template.Stdin = strings.NewReader(x.values)
@@ -109,10 +109,12 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		"image.tag=":                  "make image",
 		"flags={--shard=a}":           "set the value shards instead",
 	} {
-		out, err := exec.Command(helm, "template", chart, chartImage, "--set", value).CombinedOutput()
-		if err == nil || !strings.Contains(string(out), want) || strings.Count(string(out), "\n- ") > 1 {
-			t.Errorf("--set %s: want one error with %q, got %v: %.500s", value, want, err, out)
-		}
+		t.Run(value, func(t *testing.T) {
+			out, err := exec.Command(helm, "template", chart, chartImage, "--set", value).CombinedOutput()
+			if err == nil || !strings.Contains(string(out), want) || strings.Count(string(out), "\n- ") > 1 {
+				t.Errorf("got %v: %.500s\nwant one error with %q", err, out, want)
+			}
+		})
 	}
 }
 
@@ -120,14 +122,14 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 func TestChartLifecycle(t *testing.T) {
 	t.Parallel()
 	program := tool(t, "helm")
-	w := newEmptyWorld(t, controlplane.Config{Full: true})
+	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
 	helm := func(args ...string) {
 		t.Helper()
-		stdout(t, w.asAdmin(program, append(args, "--namespace=steadwatch-system", "--wait")...))
+		stdout(t, f.asAdmin(program, append(args, "--namespace=steadwatch-system", "--wait")...))
 	}
 	runningPods := func() (uids []string) {
-		pods, err := w.kube.CoreV1().Pods(w.ns).List(t.Context(), metav1.ListOptions{})
-		w.must(err)
+		pods, err := f.kube.CoreV1().Pods(f.ns).List(t.Context(), metav1.ListOptions{})
+		f.must(err)
 		for _, pod := range pods.Items {
 			if pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil {
 				uids = append(uids, string(pod.UID))
@@ -137,50 +139,42 @@ func TestChartLifecycle(t *testing.T) {
 	}
 
 	helm("install", "steadwatch", chart, chartImage, "--create-namespace")
-	p := w.runInstalled("steadwatch")
-	w.create()
-	w.condition("Ready", "True Available")
-	pods, generation := runningPods(), w.deployment("created", image("web:1")).Generation
+	p := f.runInstalled("steadwatch")
+	f.createApp()
+	f.waitForCondition("Ready", "True Available")
+	pods, generation := runningPods(), f.waitForDeployment("created", hasImage("web:1")).Generation
 	expectUntouched := func(when string) {
 		t.Helper()
 		if got := runningPods(); len(got) != 2 || !cmp.Equal(got, pods) {
 			t.Errorf("after %s the pods are %v, want %v", when, got, pods)
 		}
-		if w.deployment("kept", image("web:1")).Generation != generation || w.app().DeletionTimestamp != nil {
-			t.Errorf("after %s the Deployment has changed or the WebApp is being deleted", when)
-		}
+		f.check("the Deployment's generation after "+when, equal(f.waitForDeployment("kept", hasImage("web:1")).Generation, generation))
+		f.check("the WebApp's deletionTimestamp after "+when, equal(f.getApp().DeletionTimestamp, nil))
 	}
 	crd := func(jsonpath string) string {
 		kubectl := controlplane.Binary(t, "kubectl")
-		return string(stdout(t, w.asAdmin(kubectl, "get", "crd/webapps.platform.tejo.dev", "-o=jsonpath="+jsonpath)))
+		return string(stdout(t, f.asAdmin(kubectl, "get", "crd/webapps.platform.tejo.dev", "-o=jsonpath="+jsonpath)))
 	}
 
 	next := t.TempDir()
-	w.must(os.CopyFS(next, os.DirFS(chart)))
+	f.must(os.CopyFS(next, os.DirFS(chart)))
 	file := next + "/crd/platform.tejo.dev_webapps.yaml"
-	w.must(os.WriteFile(file, []byte(strings.Replace(read(t, file), "name: Age", "name: Upgraded", 1)), 0o600))
+	f.must(os.WriteFile(file, []byte(strings.Replace(read(t, file), "name: Age", "name: Upgraded", 1)), 0o600))
 	helm("upgrade", "steadwatch", next, chartImage, "--set=image.tag=v2,shards={a,b},networkPolicy.enabled=true")
-	if columns := crd("{..additionalPrinterColumns[*].name}"); !strings.Contains(columns, "Upgraded") {
-		t.Errorf("the CRD was not upgraded: its columns are %s", columns)
-	}
-	w.must(p.Process.Signal(syscall.SIGTERM))
-	w.must(p.Wait())
-	w.runInstalled("steadwatch")
-	w.patch(`{"drainTimeout": "45s"}`) // does not affect the pods, and shows when the new process has reconciled
-	w.condition("Ready", "True Available")
+	f.check("the columns of the upgraded CRD", contains(crd("{..additionalPrinterColumns[*].name}"), "Upgraded"))
+	f.must(p.terminate())
+	f.runInstalled("steadwatch")
+	f.patchApp(`{"drainTimeout": "45s"}`) // does not affect the pods, and shows when the new process has reconciled
+	f.waitForCondition("Ready", "True Available")
 	expectUntouched("the upgrade")
 
 	helm("uninstall", "steadwatch")
-	w.eventually("the garbage collector to delete the controller's pods", func() string {
-		left, err := w.kube.CoreV1().Pods("steadwatch-system").List(t.Context(), metav1.ListOptions{})
-		if err != nil || len(left.Items) > 0 {
-			return fmt.Sprint(len(left.Items), " left, ", err)
-		}
-		return ""
+	poll.Eventually(t, "the garbage collector to delete the controller's pods", func() error {
+		left, err := f.kube.CoreV1().Pods("steadwatch-system").List(t.Context(), metav1.ListOptions{})
+		f.must(err)
+		return equal(len(left.Items), 0)
 	})
-	if crd("{.metadata.deletionTimestamp}") != "" {
-		t.Error("the CRD is being deleted")
-	}
+	f.check("the CRD's deletionTimestamp", equal(crd("{.metadata.deletionTimestamp}"), ""))
 	expectUntouched("the uninstall")
 
 	helm("install", "steadwatch", chart, chartImage) // adopts the CRDs that were kept

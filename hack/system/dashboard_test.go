@@ -10,14 +10,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/hack/poll"
 )
 
 // TestDashboard sends every query of the dashboard to a Prometheus that scrapes a leader, its standby, a shard and
@@ -25,23 +24,23 @@ import (
 func TestDashboard(t *testing.T) {
 	t.Parallel()
 	program := tool(t, "prometheus")
-	w := newEmptyWorld(t, controlplane.Config{Full: true})
-	w.ns, w.apps = "team-a", versioned.NewForConfigOrDie(w.control.Config()).PlatformV1alpha1().WebApps("team-a")
-	w.install("manifests/namespaced", "")
-	w.must(w.kube.RbacV1().RoleBindings("team-b").Delete(t.Context(), "steadwatch", metav1.DeleteOptions{}))
-	prometheus := w.startPrometheus(program, fmt.Sprintf(`
+	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	f.useNamespace("team-a")
+	f.install("manifests/namespaced", "")
+	f.must(f.kube.RbacV1().RoleBindings("team-b").Delete(t.Context(), "steadwatch", metav1.DeleteOptions{}))
+	prometheus := f.startPrometheus(program, fmt.Sprintf(`
 global: {scrape_interval: 2s}
 scrape_configs:
 - {job_name: steadwatch, static_configs: [{targets: [%q, %q, %q]}]}
 - {job_name: tenants, static_configs: [{targets: [%q]}]}`,
-		w.runInstalled("steadwatch").metrics, w.runInstalled("steadwatch").metrics,
-		w.run(w.control.KubeconfigFile(), "--shard=blue").metrics, w.runNamespaceManager("tenants")))
+		f.runInstalled("steadwatch").metrics, f.runInstalled("steadwatch").metrics,
+		f.runBinary(f.control.KubeconfigFile(), "--shard=blue").metrics, f.runNamespaceManager("tenants")))
 
-	w.applyWebApp("blocked", "steadwatch.tejo.dev/shard: blue", "configRef: missing")
-	w.applyWebApp("stray", "steadwatch.tejo.dev/shard: green", "")
-	w.create()
-	w.condition("Ready", "True Available")
-	w.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
+	f.applyWebApp("blocked", "steadwatch.tejo.dev/shard: blue", "configRef: missing")
+	f.applyWebApp("stray", "steadwatch.tejo.dev/shard: green", "")
+	f.createApp()
+	f.waitForCondition("Ready", "True Available")
+	f.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
 
 	// What some panels must show, as patterns for the result of queryPrometheus. All others need at least one number.
 	want := map[string]string{
@@ -60,39 +59,44 @@ scrape_configs:
 			Targets []struct{ Expr string }
 		}
 	}
-	w.must(json.Unmarshal([]byte(read(t, "../../manifests/monitoring/dashboard.json")), &dashboard))
+	f.must(json.Unmarshal([]byte(read(t, "../../manifests/monitoring/dashboard.json")), &dashboard))
 	variables := strings.NewReplacer("$job", "(steadwatch|tenants)", "$__rate_interval", "5m")
-	load := 0
+	load, loadRate := 0, flowcontrol.NewTokenBucketRateLimiter(1, 5) // new WebApps per second
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			w.eventually(panel.Title, func() string {
-				load++
-				w.applyWebApp(fmt.Sprint("load-", load), "", "replicas: 1")
-				got, err := queryPrometheus(prometheus, variables.Replace(target.Expr))
-				if got == "" || !regexp.MustCompile(want[panel.Title]).MatchString(got) {
-					time.Sleep(time.Second) // limits the load
-					return fmt.Sprintf("%s: %q, %v", target.Expr, got, err)
+			pattern := regexp.MustCompile(want[panel.Title])
+			poll.Eventually(t, "the panel "+panel.Title, func() error {
+				if loadRate.TryAccept() {
+					load++
+					f.applyWebApp(fmt.Sprint("load-", load), "", "replicas: 1")
 				}
-				return ""
+				got, err := queryPrometheus(prometheus, variables.Replace(target.Expr))
+				if err != nil {
+					return fmt.Errorf("%s: %w", target.Expr, err)
+				}
+				if got == "" || !pattern.MatchString(got) {
+					return fmt.Errorf("%s: got %q, want a series that matches %q", target.Expr, got, pattern)
+				}
+				return nil
 			})
 		}
 		delete(want, panel.Title)
 	}
 	if len(want) > 0 {
-		t.Errorf("panels are missing: %v", want)
+		t.Errorf("the dashboard lacks these panels: %v", want)
 	}
 }
 
 // startPrometheus returns the address of a Prometheus that stops with the test.
-func (w *world) startPrometheus(program, config string) string {
-	w.Helper()
-	dir, address := w.TempDir(), freeAddress(w)
-	w.must(os.WriteFile(dir+"/config.yaml", []byte(config), 0o600))
-	prometheus := exec.CommandContext(w.Context(), program, "--log.level=warn",
+func (f *fixture) startPrometheus(program, config string) string {
+	f.Helper()
+	dir, address := f.TempDir(), freeAddress(f)
+	f.must(os.WriteFile(dir+"/config.yaml", []byte(config), 0o600))
+	prometheus := exec.CommandContext(f.Context(), program, "--log.level=warn",
 		"--config.file="+dir+"/config.yaml", "--storage.tsdb.path="+dir+"/data", "--web.listen-address="+address)
-	prometheus.Stderr, prometheus.SysProcAttr = w.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	w.must(prometheus.Start())
-	w.Cleanup(func() { _ = prometheus.Wait() })
+	prometheus.Stderr, prometheus.SysProcAttr = f.Output(), controlplane.ChildAttributes()
+	f.must(prometheus.Start())
+	f.Cleanup(func() { _ = prometheus.Wait() }) // which reports that the context has killed it
 	return address
 }
 

@@ -50,7 +50,7 @@ var faults = []fault{
 		r.proxy.Close()
 		time.Sleep(5 * time.Minute)
 		if err := r.proxy.Up(); err != nil {
-			r.Error(err)
+			r.Errorf("restart the proxy: %v", err)
 		}
 		r.over()
 	}},
@@ -68,6 +68,7 @@ var faults = []fault{
 
 // TestFaults changes a WebApp every 7 seconds while the installed binary has each of the faults above, at real intervals,
 // and measures how long a change waits until the Deployment has it. It prints the table of docs/operate.md.
+// The passing of time is the subject, hence the sleeps and the upper bounds.
 func TestFaults(t *testing.T) {
 	var mu sync.Mutex
 	rows := make([]string, len(faults))
@@ -76,17 +77,18 @@ func TestFaults(t *testing.T) {
 	})
 	var trials sync.WaitGroup // all at once, whatever -parallel says: they mostly wait
 	defer trials.Wait()
-	for n, f := range faults {
+	for n, injected := range faults {
 		trial := func(t *testing.T) {
-			r := newTrial(t, strings.HasPrefix(f.name, "etcd"))
-			r.measure(f)
+			r := newTrial(t, strings.HasPrefix(injected.name, "etcd"))
+			r.measure(injected)
 			slices.Sort(r.waits)
 			most := r.waits[len(r.waits)-1]
 			mu.Lock()
 			defer mu.Unlock()
-			rows[n] = fmt.Sprintf("| %s | %.0f s | %.0f s | %d |", f.name, r.waits[len(r.waits)/2].Seconds(), most.Seconds(), r.restarts)
-			if most > f.most {
-				t.Errorf("%s: a change waited for %s", f.name, most)
+			median := r.waits[len(r.waits)/2]
+			rows[n] = fmt.Sprintf("| %s | %.0f s | %.0f s | %d |", injected.name, median.Seconds(), most.Seconds(), r.restarts)
+			if most > injected.most {
+				t.Errorf("%s: a change waited for %s, want at most %s", injected.name, most, injected.most)
 			}
 		}
 		trials.Go(func() { t.Run(fmt.Sprint(n), trial) })
@@ -95,7 +97,7 @@ func TestFaults(t *testing.T) {
 
 // trial is one fault.
 type trial struct {
-	*world
+	*fixture
 	proxy      *faultproxy.Proxy
 	kubeconfig string
 	restarts   int
@@ -107,37 +109,36 @@ type trial struct {
 
 // newTrial has a control plane of its own where the fault would hit others.
 func newTrial(t *testing.T, alone bool) *trial {
-	var w *world
+	var control *controlplane.ControlPlane
 	if alone {
-		control := controlplane.ForTest(t, controlplane.Config{})
+		control = controlplane.ForTest(t, controlplane.Config{})
 		installCRDs(t, control)
-		w = newWorldOn(t, control)
 	} else {
-		w = newWorldOn(t, cluster(t))
+		control = sharedCluster(t)
 	}
-	w.stop()
-	_, err := binary() // before anybody waits for it
-	w.must(err)
-	r := &trial{world: w, changes: map[int]time.Time{}, kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
-	r.proxy, err = faultproxy.Start(w.control.Config())
+	f := newFixture(t, control)
+	built(t, controllerProgram) // before anybody waits for it
+	r := &trial{fixture: f, changes: map[int]time.Time{}, kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
+	var err error
+	r.proxy, err = faultproxy.Start(f.control.Config())
 	r.must(err)
 	t.Cleanup(r.proxy.Close)
-	r.must(w.control.WriteKubeconfig(r.kubeconfig, r.proxy.Config()))
+	r.must(f.control.WriteKubeconfig(r.kubeconfig, r.proxy.Config()))
 	return r
 }
 
 // measure runs the controller for 12 minutes, as a kubelet does, and the fault from the second minute on.
-func (r *trial) measure(f fault) {
+func (r *trial) measure(injected fault) {
 	ctx, cancel := context.WithTimeout(r.Context(), 12*time.Minute)
 	defer cancel()
-	r.create(func(s *v1alpha1.WebAppSpec) { s.Image = "web:0" })
+	r.createApp(func(s *v1alpha1.WebAppSpec) { s.Image = "web:0" })
 	var running sync.WaitGroup
 	running.Go(func() { r.kubelet(ctx) })
-	r.nextLeader("")
+	r.waitForNewLeader("")
 	running.Go(func() { r.change(ctx) })
 	running.Go(func() { r.observe(ctx) })
 	time.Sleep(time.Minute)
-	f.begin(r)
+	injected.begin(r)
 	running.Wait()
 	for _, since := range r.changes {
 		r.waits = append(r.waits, time.Since(since)) // and still does
@@ -148,8 +149,8 @@ func (r *trial) measure(f fault) {
 // a minute.
 func (r *trial) kubelet(ctx context.Context) {
 	for ; ctx.Err() == nil; r.restarts++ {
-		p, ended := r.run(r.kubeconfig), make(chan struct{})
-		go func() { _ = p.Wait(); close(ended) }()
+		p, ended := r.runBinary(r.kubeconfig), make(chan struct{})
+		go func() { _ = p.wait(); close(ended) }() // any exit is a restart
 		for failures := 0; failures < 3; {
 			select {
 			case <-ctx.Done():
@@ -163,7 +164,7 @@ func (r *trial) kubelet(ctx context.Context) {
 			}
 		}
 		r.Log("restarted:", p.logged())
-		_ = p.Process.Signal(syscall.SIGTERM)
+		_ = p.Signal(syscall.SIGTERM) // it may have exited already
 		<-ended
 		time.Sleep(10 * time.Second)
 	}
@@ -174,7 +175,8 @@ func (r *trial) change(ctx context.Context) {
 	for n := 1; ctx.Err() == nil; n++ {
 		time.Sleep(7 * time.Second)
 		at := time.Now()
-		_, err := r.apps.Patch(ctx, "web", types.MergePatchType, fmt.Appendf(nil, `{"spec": {"image": "web:%d"}}`, n), metav1.PatchOptions{})
+		patch := fmt.Appendf(nil, `{"spec": {"image": "web:%d"}}`, n)
+		_, err := r.apps.Patch(ctx, "web", types.MergePatchType, patch, metav1.PatchOptions{})
 		r.mu.Lock()
 		if err == nil {
 			r.changes[n] = at
@@ -183,7 +185,7 @@ func (r *trial) change(ctx context.Context) {
 	}
 }
 
-// observe notes when the Deployment has caught up.
+// observe records when the Deployment has caught up.
 func (r *trial) observe(ctx context.Context) {
 	for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
 		d, err := r.kube.AppsV1().Deployments(r.ns).Get(ctx, "web", metav1.GetOptions{})
@@ -191,7 +193,7 @@ func (r *trial) observe(ctx context.Context) {
 			continue
 		}
 		var has int
-		_, _ = fmt.Sscanf(d.Spec.Template.Spec.Containers[0].Image, "web:%d", &has)
+		_, _ = fmt.Sscanf(d.Spec.Template.Spec.Containers[0].Image, "web:%d", &has) // every image of this test has that form
 		r.mu.Lock()
 		for n, since := range r.changes {
 			if n <= has {

@@ -30,24 +30,27 @@ import (
 // TestImage installs with "make deploy", and then does the kubelet's part: it pulls the image and runs it.
 func TestImage(t *testing.T) {
 	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("needs Linux, to run a container")
+	}
 	umoci, crun := tool(t, "umoci"), tool(t, "crun")
 	if exec.Command("unshare", "--mount", "--pid", "--fork", "true").Run() != nil {
 		skipUnlessCI(t, "needs the privilege to start a container: run as root")
 	}
-	w := newEmptyWorld(t, controlplane.Config{Full: true})
-	pod := w.deploy("IMAGE="+startRegistry(t)+"/steadwatch:v1.2.3", "PLATFORMS=linux/"+runtime.GOARCH)
+	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	pod := f.deploy("IMAGE="+startRegistry(t)+"/steadwatch:v1.2.3", "PLATFORMS=linux/"+runtime.GOARCH)
 	// The pods pass the namespace's Pod Security level and are scheduled.
-	stdout(t, w.asAdmin(controlplane.Binary(t, "kubectl"),
+	stdout(t, f.asAdmin(controlplane.Binary(t, "kubectl"),
 		"rollout", "status", "--namespace=steadwatch-system", "deployment/steadwatch", "--timeout=3m"))
 
 	dir := t.TempDir()
 	images, err := layout.Write(dir+"/images", empty.Index)
-	w.must(err)
+	f.must(err)
 	refName := layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": "pulled"})
-	w.must(images.AppendImage(w.pull(pod.Containers[0].Image, runtime.GOARCH), refName))
+	f.must(images.AppendImage(f.pull(pod.Containers[0].Image, runtime.GOARCH), refName))
 	stdout(t, exec.Command(umoci, "unpack", "--image", dir+"/images:pulled", dir+"/bundle"))
 	health, metrics := freeAddress(t), freeAddress(t) // the container shares the host's network
-	w.configureBundle(dir+"/bundle", pod,
+	f.configureBundle(dir+"/bundle", pod,
 		"--health-probe-bind-address="+health, "--metrics-bind-address="+metrics, "--debug-bind-address=")
 
 	// crun rejects hosts with hybrid cgroups even when it does not use cgroups, so it gets a view without them.
@@ -55,19 +58,17 @@ func TestImage(t *testing.T) {
 	container := exec.Command("unshare", "--mount", "sh", "-c", withoutCgroups, "sh",
 		crun, "--root", dir+"/state", "--cgroup-manager=disabled",
 		"run", "--bundle", dir+"/bundle", "--pid-file", dir+"/pid", "controller")
-	container.Stderr, container.SysProcAttr = t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	w.must(container.Start())
+	container.Stderr, container.SysProcAttr = t.Output(), terminateWithParent()
+	f.must(container.Start())
 	t.Cleanup(func() {
 		_ = container.Process.Signal(syscall.SIGTERM) // crun forwards it
-		w.must(container.Wait())
+		f.must(container.Wait())
 	})
 
-	w.create()
-	w.condition("Ready", "True Available")
+	f.createApp()
+	f.waitForCondition("Ready", "True Available")
 	for _, probe := range []*corev1.Probe{pod.Containers[0].LivenessProbe, pod.Containers[0].ReadinessProbe} {
-		w.eventually(probe.HTTPGet.Path, func() string {
-			return strings.TrimPrefix(get("http://"+health+probe.HTTPGet.Path), "ok")
-		})
+		f.waitForProbe("http://" + health + probe.HTTPGet.Path)
 	}
 	proc := "/proc/" + read(t, dir+"/pid")
 	state := read(t, proc+"/status") + read(t, proc+"/mountinfo") + get("http://"+metrics+"/metrics")
@@ -88,40 +89,40 @@ func startRegistry(t *testing.T) string {
 }
 
 // deploy runs "make deploy" and returns the pod that it has specified.
-func (w *world) deploy(variables ...string) corev1.PodSpec {
-	w.Helper()
-	stdout(w, w.asAdmin("make", append([]string{"-C", "../..", "deploy"}, variables...)...))
-	d, err := w.kube.AppsV1().Deployments("steadwatch-system").Get(w.Context(), "steadwatch", metav1.GetOptions{})
-	w.must(err)
+func (f *fixture) deploy(variables ...string) corev1.PodSpec {
+	f.Helper()
+	stdout(f, f.asAdmin("make", append([]string{"-C", "../..", "deploy"}, variables...)...))
+	d, err := f.kube.AppsV1().Deployments("steadwatch-system").Get(f.Context(), "steadwatch", metav1.GetOptions{})
+	f.must(err)
 	return d.Spec.Template.Spec
 }
 
 // pull pulls an image by a reference that must have a digest.
-func (w *world) pull(reference, architecture string) v1.Image {
-	w.Helper()
+func (f *fixture) pull(reference, architecture string) v1.Image {
+	f.Helper()
 	digest, err := name.NewDigest(reference)
-	w.must(err)
+	f.must(err)
 	pulled, err := remote.Image(digest, remote.WithPlatform(v1.Platform{OS: "linux", Architecture: architecture}))
-	w.must(err)
+	f.must(err)
 	return pulled
 }
 
 // configureBundle applies the pod's arguments, security context (except for seccomp) and service account to an OCI
 // runtime bundle. The user and the entrypoint remain those of the image.
-func (w *world) configureBundle(bundle string, pod corev1.PodSpec, flags ...string) {
-	w.Helper()
-	config, err := w.control.ServiceAccountConfig(w.Context(), "steadwatch-system", pod.ServiceAccountName)
-	w.must(err)
+func (f *fixture) configureBundle(bundle string, pod corev1.PodSpec, flags ...string) {
+	f.Helper()
+	config, err := f.control.ServiceAccountConfig(f.Context(), "steadwatch-system", pod.ServiceAccountName)
+	f.must(err)
 	secrets := bundle + "/rootfs/var/run/secrets/kubernetes.io/serviceaccount/"
-	w.must(os.MkdirAll(secrets, 0o755))
-	w.must(os.WriteFile(secrets+"token", []byte(config.BearerToken), 0o644))
-	w.must(os.WriteFile(secrets+"ca.crt", config.CAData, 0o644))
-	w.must(os.WriteFile(secrets+"namespace", []byte("steadwatch-system"), 0o644))
+	f.must(os.MkdirAll(secrets, 0o755))
+	f.must(os.WriteFile(secrets+"token", []byte(config.BearerToken), 0o644))
+	f.must(os.WriteFile(secrets+"ca.crt", config.CAData, 0o644))
+	f.must(os.WriteFile(secrets+"namespace", []byte("steadwatch-system"), 0o644))
 	server, err := url.Parse(config.Host)
-	w.must(err)
+	f.must(err)
 
 	var spec specs.Spec
-	w.must(json.Unmarshal([]byte(read(w.T, bundle+"/config.json")), &spec))
+	f.must(json.Unmarshal([]byte(read(f.T, bundle+"/config.json")), &spec))
 	container := pod.Containers[0]
 	spec.Root.Readonly = *container.SecurityContext.ReadOnlyRootFilesystem
 	spec.Process = &specs.Process{
@@ -142,6 +143,6 @@ func (w *world) configureBundle(bundle string, pod corev1.PodSpec, flags ...stri
 	}
 	spec.Linux = &specs.Linux{Namespaces: []specs.LinuxNamespace{{Type: "pid"}, {Type: "mount"}, {Type: "uts"}}}
 	data, err := json.Marshal(spec)
-	w.must(err)
-	w.must(os.WriteFile(bundle+"/config.json", data, 0o600))
+	f.must(err)
+	f.must(os.WriteFile(bundle+"/config.json", data, 0o600))
 }

@@ -2,72 +2,69 @@ package system
 
 import (
 	"errors"
+	"fmt"
 	"testing"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/dynamic"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/hack/poll"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
 	listers "github.com/steadwatch/steadwatch/pkg/generated/listers/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-var resource = networking.SchemeGroupVersion.WithResource("applicationroutes")
-
-func route(name, timeout string) *unstructured.Unstructured {
+func untypedRoute(name, timeout string) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "networking.tejo.dev/v1alpha1", "kind": "ApplicationRoute", "metadata": map[string]any{"name": name},
-		"spec": map[string]any{"hostnames": []any{name + ".example.com"}, "backends": []any{map[string]any{"service": "s", "port": int64(80)}}, "timeout": timeout},
+		"apiVersion": "networking.tejo.dev/v1alpha1",
+		"kind":       "ApplicationRoute",
+		"metadata":   map[string]any{"name": name},
+		"spec": map[string]any{
+			"hostnames": []any{name + ".example.com"},
+			"backends":  []any{map[string]any{"service": "s", "port": int64(80)}},
+			"timeout":   timeout,
+		},
 	}}
 }
 
 func TestUndecodable(t *testing.T) {
-	ctx := t.Context()
-	namespace := cluster(t).Namespace(t)
-	routes := dynamic.NewForConfigOrDie(cluster(t).Config()).Resource(resource).Namespace(namespace)
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	ctx, routes := t.Context(), f.untypedRoutes()
 	for name, timeout := range map[string]string{"good": "5s", "bad": "1"} {
-		if _, err := routes.Create(ctx, route(name, timeout), metav1.CreateOptions{}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := routes.Create(ctx, untypedRoute(name, timeout), metav1.CreateOptions{})
+		f.must(err)
 	}
-	told := make(chan string, 100)
-	i, err := informer.New[*networking.ApplicationRoute](cluster(t).Config(), resource, informer.Options{Namespace: namespace})
-	if err != nil {
-		t.Fatal(err)
+	i, err := informer.New[*networking.ApplicationRoute](f.control.Config(), applicationroute.Resource, informer.Options{Namespace: f.ns})
+	f.must(err)
+	received := make(chan string, 100)
+	handler := cache.TypedResourceEventHandlerDetailedFuncs[*networking.ApplicationRoute]{
+		AddFunc:    func(o *networking.ApplicationRoute, _ bool) { received <- "added " + o.Name },
+		UpdateFunc: func(_, o *networking.ApplicationRoute) { received <- "updated " + o.Name },
+		DeleteFunc: func(o cache.DeletedObject[*networking.ApplicationRoute]) {
+			received <- "deleted " + o.GetObjectName().Name
+		},
 	}
-	_, err = cache.NewTypedSharedIndexInformer[*networking.ApplicationRoute](i).AddTypedEventHandler(cache.TypedResourceEventHandlerDetailedFuncs[*networking.ApplicationRoute]{
-		AddFunc:    func(o *networking.ApplicationRoute, initial bool) { told <- "added " + o.Name },
-		UpdateFunc: func(_, o *networking.ApplicationRoute) { told <- "updated " + o.Name },
-		DeleteFunc: func(o cache.DeletedObject[*networking.ApplicationRoute]) { told <- "deleted " + o.GetObjectName().Name },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	_, err = cache.NewTypedSharedIndexInformer[*networking.ApplicationRoute](i).AddTypedEventHandler(handler)
+	f.must(err)
 	go i.RunWithContext(ctx)
-	expect := func(want ...string) {
+	expect := func(want string) {
 		t.Helper()
-		got := map[string]bool{}
-		for range want {
-			select {
-			case s := <-told:
-				got[s] = true
-			case <-time.After(time.Minute):
-				t.Fatalf("got %v, want %v", got, want)
+		poll.Eventually(t, "the handler to receive an event", func() error {
+			if len(received) == 0 {
+				return fmt.Errorf("got none, want %q", want)
 			}
-		}
-		for _, w := range want {
-			if !got[w] {
-				t.Fatalf("got %v, want %v", got, want)
-			}
-		}
+			return nil
+		})
+		f.check("the next event", equal(<-received, want))
 	}
 	get := func(name, want string) {
 		t.Helper()
-		o, err := listers.NewApplicationRouteLister(i.GetIndexer()).ApplicationRoutes(namespace).Get(name)
+		o, err := listers.NewApplicationRouteLister(i.GetIndexer()).ApplicationRoutes(f.ns).Get(name)
 		var undecodable *informer.UndecodableError
 		got := ""
 		switch {
@@ -86,9 +83,9 @@ func TestUndecodable(t *testing.T) {
 	}
 	change := func(name, timeout string) {
 		t.Helper()
-		if _, err := routes.Patch(ctx, name, "application/merge-patch+json", []byte(`{"spec":{"timeout":"`+timeout+`"}}`), metav1.PatchOptions{}); err != nil {
-			t.Fatal(err)
-		}
+		patch := fmt.Appendf(nil, `{"spec":{"timeout":%q}}`, timeout)
+		_, err := routes.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
+		f.must(err)
 	}
 	expect("added good")
 	get("good", "5s")
@@ -104,54 +101,41 @@ func TestUndecodable(t *testing.T) {
 	get("good", "8s")
 	change("good", "9")
 	expect("updated good")
-	if err := routes.Delete(ctx, "good", metav1.DeleteOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	f.must(routes.Delete(ctx, "good", metav1.DeleteOptions{}))
 	expect("deleted good")
 	get("good", "not found")
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for began := time.Now(); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Since(began) > time.Minute {
-			t.Fatal("not within a minute: ", what)
-		}
-	}
-}
-
 // An object that leaves the selector while it is undecodable is gone, and one that comes into it is there.
 func TestSelector(t *testing.T) {
-	namespace := cluster(t).Namespace(t)
-	routes := dynamic.NewForConfigOrDie(cluster(t).Config()).Resource(resource).Namespace(namespace)
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	routes := f.untypedRoutes()
 	patch := func(body string) {
 		t.Helper()
-		if _, err := routes.Patch(t.Context(), "r", "application/merge-patch+json", []byte(body), metav1.PatchOptions{}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := routes.Patch(t.Context(), "r", types.MergePatchType, []byte(body), metav1.PatchOptions{})
+		f.must(err)
 	}
-	r := route("r", "5s")
+	r := untypedRoute("r", "5s")
 	r.SetLabels(map[string]string{"in": "yes"})
-	if _, err := routes.Create(t.Context(), r, metav1.CreateOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	i, err := informer.New[*networking.ApplicationRoute](cluster(t).Config(), resource, informer.Options{Namespace: namespace, LabelSelector: "in=yes"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	go i.RunWithContext(t.Context())
+	_, err := routes.Create(t.Context(), r, metav1.CreateOptions{})
+	f.must(err)
+	options := informer.Options{Namespace: f.ns, LabelSelector: "in=yes"}
+	i := syncedInformer[*networking.ApplicationRoute](f, f.control.Config(), applicationroute.Resource, options)
 	is := func(want string) {
 		t.Helper()
-		eventually(t, want, func() bool {
-			_, err := listers.NewApplicationRouteLister(i.GetIndexer()).ApplicationRoutes(namespace).Get("r")
-			_, cached, _ := i.GetStore().GetByKey(namespace + "/r")
+		poll.Eventually(t, "the cached route", func() error {
+			_, err := listers.NewApplicationRouteLister(i.GetIndexer()).ApplicationRoutes(f.ns).Get("r")
+			_, cached, _ := i.GetStore().GetByKey(f.ns + "/r")
 			switch {
-			case err == nil:
-				return want == "good" && cached
-			case apierrors.IsNotFound(err):
-				return want == "gone" && !cached
+			case err == nil && cached:
+				return equal("good", want)
+			case apierrors.IsNotFound(err) && !cached:
+				return equal("gone", want)
+			case informer.IsUndecodable(err):
+				return equal("bad", want)
 			}
-			return want == "bad" && errors.As(err, new(*informer.UndecodableError))
+			return fmt.Errorf("got %s from the lister and found=%t from the store, want %q", fmt.Sprint(err), cached, want)
 		})
 	}
 	is("good")

@@ -1,27 +1,27 @@
 package system
 
 import (
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
-	appsv1 "k8s.io/api/apps/v1"
+	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 )
 
-// TestInstall runs the binary with the flags and the rights that it has after `kubectl apply -k`. The first time that is
-// for single namespaces and with the right to list Secrets, the second time for the whole cluster.
+// TestInstall runs the binary with the flags and the permissions that it has after `kubectl apply -k`. The first time that is
+// for single namespaces and with the permission to list Secrets, the second time for the whole cluster.
 func TestInstall(t *testing.T) {
 	t.Parallel()
 	control := controlplane.ForTest(t, plane.Config) // the manifests have another CRD than the other tests
@@ -31,36 +31,27 @@ func TestInstall(t *testing.T) {
 		{"anywhere", "manifests", ""},
 	} {
 		t.Run(x.namespace, func(t *testing.T) {
-			w := &world{T: t, control: control, ns: x.namespace, kube: kubernetes.NewForConfigOrDie(control.Config()),
-				apps: versioned.NewForConfigOrDie(control.Config()).PlatformV1alpha1().WebApps(x.namespace)}
-			w.install(x.resource, x.component)
-			p := w.runInstalled("steadwatch")
-			w.tryEverything(p, x.component != "")
+			f := newFixture(t, control)
+			f.useNamespace(x.namespace)
+			f.install(x.resource, x.component)
+			p := f.runInstalled("steadwatch")
+			f.tryEverything(p, x.component != "")
 
 			metrics := get("http://" + p.metrics + "/metrics")
 			for _, name := range metricsInAlerts(t) {
 				if !strings.Contains(metrics, "\n"+name+"{") && !strings.Contains(metrics, "\n"+name+" ") {
-					t.Errorf("an alert asks for %s, which there is not", name)
+					t.Errorf("got no metric %s, want it because an alert uses it", name)
 				}
 			}
-			w.must(p.Process.Signal(syscall.SIGTERM))
-			w.must(p.Wait())
-			if strings.Contains(metrics, `code="403"`) || strings.Contains(p.logged(), "forbidden") {
-				t.Error("a right is missing")
-			}
+			f.must(p.terminate())
+			f.expectNothingForbidden(p, metrics)
 		})
 	}
 }
 
 func TestFlagsAreDocumented(t *testing.T) {
-	file, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
-	help, err := exec.Command(file, "--help").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	t.Parallel()
+	help := stdout(t, exec.Command(built(t, controllerProgram), "--help"))
 	for _, flag := range regexp.MustCompile(`(?m)^  -(\S+)`).FindAllStringSubmatch(string(help), -1) {
 		if !strings.Contains(read(t, "../../docs/operate.md"), "-"+flag[1]) {
 			t.Errorf("docs/operate.md does not name --%s", flag[1])
@@ -68,108 +59,145 @@ func TestFlagsAreDocumented(t *testing.T) {
 	}
 }
 
-// install applies a folder with a kustomization, changed by a component unless that is "".
-func (w *world) install(resource, component string) {
-	w.Helper()
-	for _, name := range []string{"team-a", "team-b", w.ns} {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
-		_, err := w.kube.CoreV1().Namespaces().Create(w.Context(), namespace, metav1.CreateOptions{})
-		if !apierrors.IsAlreadyExists(err) {
-			w.must(err)
+// expectNothingForbidden checks the metrics and the log of a process for a missing permission.
+func (f *fixture) expectNothingForbidden(p *process, metrics string) {
+	f.Helper()
+	for line := range strings.Lines(metrics + p.logged()) {
+		if strings.Contains(line, `code="403"`) || strings.Contains(line, "forbidden") {
+			f.Errorf("got %q, want no forbidden request", line)
 		}
 	}
-	w.must(w.control.Apply(w.Context(), kustomize(w.T, fmt.Sprintf("{resources: [%s], components: [%s]}", resource, component))))
+}
+
+// waitForAuthorizer waits until the API server's authorizer, which reads from informers, has seen all changes to RBAC so
+// far. It writes one more object of each kind, and waits for those to take effect.
+func (f *fixture) waitForAuthorizer() {
+	f.Helper()
+	user := "barrier-" + strings.ToLower(rand.Text())
+	for _, role := range []string{"Role", "ClusterRole"} {
+		f.must(f.control.Apply(f.Context(), fmt.Appendf(nil, `
+apiVersion: rbac.authorization.k8s.io/v1
+kind: %[1]s
+metadata: {name: %[2]s}
+rules: [{apiGroups: [""], resources: [barriers], verbs: [%[1]s]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: %[1]sBinding
+metadata: {name: %[2]s}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: %[1]s, name: %[2]s}
+subjects: [{kind: User, name: %[2]s}]`, role, user)))
+		review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
+			User:               user,
+			ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: "default", Resource: "barriers", Verb: role},
+		}}
+		poll.Eventually(f, "a new "+role+" to allow a request", func() error {
+			response, err := f.kube.AuthorizationV1().SubjectAccessReviews().Create(f.Context(), review, metav1.CreateOptions{})
+			f.must(err)
+			return equal(response.Status.Allowed, true)
+		})
+	}
+}
+
+// install applies a folder with a kustomization, changed by a component unless that is "".
+func (f *fixture) install(resource, component string) {
+	f.Helper()
+	for _, name := range []string{"team-a", "team-b", f.ns} {
+		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		_, err := f.kube.CoreV1().Namespaces().Create(f.Context(), namespace, metav1.CreateOptions{})
+		if !apierrors.IsAlreadyExists(err) {
+			f.must(err)
+		}
+	}
+	f.must(f.control.Apply(f.Context(), kustomize(f.T, fmt.Sprintf("{resources: [%s], components: [%s]}", resource, component))))
 }
 
 // runInstalled runs the binary as the named Deployment would.
-func (w *world) runInstalled(name string) *process {
-	w.Helper()
+func (f *fixture) runInstalled(name string) *process {
+	f.Helper()
+	f.waitForAuthorizer()
 	const namespace = "steadwatch-system"
-	deployment, err := w.kube.AppsV1().Deployments(namespace).Get(w.Context(), name, metav1.GetOptions{})
-	w.must(err)
+	deployment, err := f.kube.AppsV1().Deployments(namespace).Get(f.Context(), name, metav1.GetOptions{})
+	f.must(err)
 	pod := deployment.Spec.Template.Spec
-	credentials, err := w.control.ServiceAccountConfig(w.Context(), namespace, pod.ServiceAccountName)
-	w.must(err)
-	kubeconfig := filepath.Join(w.TempDir(), "kubeconfig")
-	w.must(w.control.WriteKubeconfig(kubeconfig, credentials))
+	credentials, err := f.control.ServiceAccountConfig(f.Context(), namespace, pod.ServiceAccountName)
+	f.must(err)
+	kubeconfig := filepath.Join(f.TempDir(), "kubeconfig")
+	f.must(f.control.WriteKubeconfig(kubeconfig, credentials))
 	flags := []string{"--namespaces=", "--leader-election-namespace=" + namespace, "--watch-canary-interval=1s"}
-	return w.run(kubeconfig, append(flags, pod.Containers[0].Args...)...)
+	return f.runBinary(kubeconfig, append(flags, pod.Containers[0].Args...)...)
 }
 
 // tryEverything has the process make every kind of request.
-func (w *world) tryEverything(p *process, listsSecrets bool) {
-	w.Helper()
-	w.create(func(s *v1alpha1.WebAppSpec) { s.Port = 80 })
-	w.condition("Progressing", "True RollingOut")
-	w.explainsPod(p)
-	w.rollOut()
-	w.condition("Ready", "True Available")
+func (f *fixture) tryEverything(p *process, listsSecrets bool) {
+	f.Helper()
+	f.createApp(func(s *v1alpha1.WebAppSpec) { s.Port = 80 })
+	f.waitForCondition("Progressing", "True RollingOut")
+	f.explainsPod(p)
+	f.rollOut()
+	f.waitForCondition("Ready", "True Available")
 
-	w.createRoute("web", "tls", "web")
+	f.createRoute("web", "tls", "web")
 	if listsSecrets {
-		w.routeCondition("DependenciesReady", "False SecretMissing")
+		f.waitForRouteCondition("DependenciesReady", "False SecretMissing")
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tls"}}
-		_, err := w.kube.CoreV1().Secrets(w.ns).Create(w.Context(), secret, metav1.CreateOptions{})
-		w.must(err)
+		_, err := f.kube.CoreV1().Secrets(f.ns).Create(f.Context(), secret, metav1.CreateOptions{})
+		f.must(err)
 	}
-	w.gatewaySays(accepted, accepted, accepted)
-	w.routeCondition("Ready", "True Accepted")
-	w.patchRoute(`{"tlsSecret": null}`)
-	w.eventually("the ListenerSet to be gone", func() string {
-		_, err := w.gatewayAPI().ListenerSets(w.ns).Get(w.Context(), "web", metav1.GetOptions{})
-		if apierrors.IsNotFound(err) {
-			return ""
-		}
-		return fmt.Sprint(err)
+	f.reportAsGateway(accepted, accepted, accepted)
+	f.waitForRouteCondition("Ready", "True Accepted")
+	f.patchRoute(`{"tlsSecret": null}`)
+	poll.Eventually(f, "the ListenerSet to be gone", func() error {
+		return notFound(f.gatewayAPI().ListenerSets(f.ns).Get(f.Context(), "web", metav1.GetOptions{}))
 	})
 
-	w.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
-	w.event("Available")
-	w.event("Undecodable")
-	w.must(w.apps.Delete(w.Context(), "web", metav1.DeleteOptions{}))
-	w.deployment("drained", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 0 })
-	w.rollOut()
-	w.gone()
-	w.eventually("the canary to come back", func() string {
-		if strings.Contains(get("http://"+p.metrics+"/metrics"), "\nsteadwatch_canary_last_observed_timestamp_seconds 0\n") {
-			return "not yet"
+	f.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
+	f.waitForEvent("Available")
+	f.waitForEvent("Undecodable")
+	f.must(f.apps.Delete(f.Context(), "web", metav1.DeleteOptions{}))
+	f.waitForDeployment("drained", hasReplicas(0))
+	f.rollOut()
+	f.waitUntilAppIsGone()
+	f.waitForCanary(p, "")
+}
+
+// waitForCanary waits until the metric with these labels says that a watch has delivered a write of the canary.
+func (f *fixture) waitForCanary(p *process, labels string) {
+	f.Helper()
+	metric := "\nsteadwatch_canary_last_observed_timestamp_seconds" + labels + " "
+	poll.Eventually(f, "the canary", func() error {
+		if strings.Contains(f.waitForResponse("http://"+p.metrics+"/metrics", metric), metric+"0\n") {
+			return errors.New("got the timestamp 0, want that of an observed write")
 		}
-		return ""
+		return nil
 	})
 }
 
 // explainsPod asks why a pod does not start.
-func (w *world) explainsPod(p *process) {
-	w.Helper()
-	pods := w.kube.CoreV1().Pods(w.ns)
-	pod, err := pods.Create(w.Context(), &corev1.Pod{
+func (f *fixture) explainsPod(p *process) {
+	f.Helper()
+	pods := f.kube.CoreV1().Pods(f.ns)
+	pod, err := pods.Create(f.Context(), &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: "web-1", Labels: map[string]string{"platform.tejo.dev/webapp": "web"}},
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "web:1"}}},
 	}, metav1.CreateOptions{})
-	w.must(err)
+	f.must(err)
 	pod.Status.Conditions = []corev1.PodCondition{
 		{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "no node is free"},
 	}
-	_, err = pods.UpdateStatus(w.Context(), pod, metav1.UpdateOptions{})
-	w.must(err)
-	w.eventually("an explanation", func() string {
-		got := get("http://" + p.debug + "/debug/explain?kind=webapp&key=" + w.ns + "/web")
-		if strings.Contains(got, "no node is free") {
-			return ""
-		}
-		return got
-	})
+	_, err = pods.UpdateStatus(f.Context(), pod, metav1.UpdateOptions{})
+	f.must(err)
+	f.waitForResponse("http://"+p.debug+"/debug/explain?kind=webapp&key="+f.ns+"/web", "no node is free")
 }
 
-func (w *world) event(reason string) {
-	w.Helper()
-	w.eventually("the Event "+reason, func() string {
+func (f *fixture) waitForEvent(reason string) {
+	f.Helper()
+	poll.Eventually(f, "the Event "+reason, func() error {
 		ours := metav1.ListOptions{FieldSelector: "source=steadwatch,reason=" + reason}
-		events, err := w.kube.CoreV1().Events(w.ns).List(w.Context(), ours)
-		w.must(err)
+		events, err := f.kube.CoreV1().Events(f.ns).List(f.Context(), ours)
+		f.must(err)
 		if len(events.Items) == 0 {
-			return "there is none"
+			return errors.New("got none, want at least one")
 		}
-		return ""
+		return nil
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -23,6 +22,7 @@ import (
 	"k8s.io/streaming/pkg/httpstream/spdy"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -33,18 +33,17 @@ import (
 func TestKubectl(t *testing.T) {
 	t.Parallel()
 	controlplane.Binary(t, "kubectl")
-	w := newEmptyWorld(t, controlplane.Config{})
-	plugin := t.TempDir() + "/kubectl-steadwatch"
-	stdout(t, exec.Command("go", "build", "-C", "../..", "-o", plugin, "./cmd/kubectl-steadwatch"))
+	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+	plugin := built(t, pluginProgram)
 	expect := func(args string, exitCode int, want string) {
 		t.Helper()
-		w.eventually(args+" to print "+want, func() string {
-			command := w.asAdmin(plugin, strings.Fields(strings.ReplaceAll(args, "NS", w.ns))...)
-			out, _ := command.CombinedOutput()
-			if got := command.ProcessState.ExitCode(); got != exitCode || !strings.Contains(string(out), want) {
-				return fmt.Sprintf("exit code %d: %s", got, out)
+		poll.Eventually(t, "kubectl steadwatch "+args, func() error {
+			command := f.asAdmin(plugin, strings.Fields(strings.ReplaceAll(args, "NS", f.ns))...)
+			out, _ := command.CombinedOutput() // the exit code is checked instead
+			if got := command.ProcessState.ExitCode(); got != exitCode {
+				return fmt.Errorf("got the exit code %d, want %d: %s", got, exitCode, out)
 			}
-			return ""
+			return contains(string(out), want)
 		})
 	}
 	expect("--help", 0, "kubectl steadwatch explain webapp/payments -n prod")
@@ -53,17 +52,17 @@ func TestKubectl(t *testing.T) {
 	expect("queue --context elsewhere", 2, "elsewhere")
 	expect("queue", 2, "no leader found")
 
-	w.must(w.control.ApplyFile(t.Context(), "../../manifests/crd"))
-	w.run(w.control.KubeconfigFile())
-	w.run(w.control.KubeconfigFile(), "--shard=blue")
-	w.runNamespaceManager("tenants")
-	w.create()
-	w.rollOut()
-	w.applyWebApp("sharded", "steadwatch.tejo.dev/shard: blue", "configRef: settings")
+	f.must(f.control.ApplyFile(t.Context(), "../../manifests/crd"))
+	f.runBinary(f.control.KubeconfigFile())
+	f.runBinary(f.control.KubeconfigFile(), "--shard=blue")
+	f.runNamespaceManager("tenants")
+	f.createApp()
+	f.rollOut()
+	f.applyWebApp("sharded", "steadwatch.tejo.dev/shard: blue", "configRef: settings")
 	expect("explain webapp/web -n NS", 2, `last reported: [{"Ready" "True"`) // the leader's pod does not exist
 
-	pod, _, _ := strings.Cut(w.nextLeader(""), "_")
-	connections := w.startKubelet(pod)
+	pod, _, _ := strings.Cut(f.waitForNewLeader(""), "_")
+	connections := f.startKubelet(pod)
 	expect("explain webapp/web -n NS --context steadwatch", 0, "converged: ")
 	expect("-n NS explain webapps.platform.tejo.dev web -o json", 0, `"Verdict":"converged"`)
 	expect("explain webapp/sharded -n NS", 1, `ConfigMap "settings"`)
@@ -73,31 +72,29 @@ func TestKubectl(t *testing.T) {
 	expect("explain webapp/web", 2, "not found")
 	expect("explain nodes", 2, "no leader reconciles nodes")
 	expect("queue", 0, "/steadwatch-shard-blue <==\nwebapps.platform.tejo.dev")
-	w.applyWebApp("stray", "steadwatch.tejo.dev/shard: green", "")
+	f.applyWebApp("stray", "steadwatch.tejo.dev/shard: green", "")
 	expect("explain webapp/stray -n NS", 1, `shard "green", which is not running`)
 
 	// The permissions that docs/install.md lists are enough.
-	w.must(w.control.Apply(t.Context(), fmt.Appendf(nil, pluginRBAC, w.ns)))
+	f.must(f.control.Apply(t.Context(), fmt.Appendf(nil, pluginRBAC, f.ns)))
 	expect("explain webapp/web -n NS --lease NS --as oncall", 0, "converged: ")
 	expect("queue --as oncall", 2, `in the namespace "steadwatch-system"`)
 
-	w.runNamespaceManager("rival")
+	f.runNamespaceManager("rival")
 	expect("explain ns/default", 2, "several leaders")
 	expect("explain ns/default --lease NS/rival", 1, "the tenant has no budget")
 
-	open := w.asAdmin(plugin, "open", "--lease", w.ns+"/steadwatch")
+	open := f.asAdmin(plugin, "open", "--lease", f.ns+"/steadwatch")
 	out, err := open.StdoutPipe()
-	w.must(err)
-	w.must(open.Start())
+	f.must(err)
+	f.must(open.Start())
 	var url string
-	if _, err := fmt.Fscan(out, &url); err != nil || !strings.Contains(get(url), "<title>") {
-		t.Errorf("no page at %q: %v", url, err)
-	}
-	w.must(open.Process.Signal(syscall.SIGTERM))
-	w.must(open.Wait())
-	w.eventually("all port forwarding to end", func() string {
-		return strings.TrimPrefix(fmt.Sprint(connections.Load()), "0")
-	})
+	_, err = fmt.Fscan(out, &url)
+	f.check("read the URL", err)
+	f.check("the page at "+url, contains(get(url), "<title>"))
+	f.must(open.Process.Signal(syscall.SIGTERM))
+	f.must(open.Wait())
+	poll.Eventually(t, "all port forwarding to end", func() error { return equal(connections.Load(), 0) })
 }
 
 const pluginRBAC = `
@@ -118,32 +115,32 @@ subjects: [{kind: User, name: oncall}]`
 
 // runNamespaceManager runs a manager unlike cmd/controller: its one controller, of a built-in and cluster-scoped
 // resource, always fails. It returns the metrics address.
-func (w *world) runNamespaceManager(name string) string {
-	w.Helper()
+func (f *fixture) runNamespaceManager(name string) string {
+	f.Helper()
 	o := manager.NewOptions(name, new(flag.FlagSet))
-	o.Config, o.LeaderElectionNamespace = w.control.Config(), w.ns
-	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", freeAddress(w), freeAddress(w)
+	o.Config, o.LeaderElectionNamespace = f.control.Config(), f.ns
+	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", freeAddress(f), freeAddress(f)
 	m, err := manager.New(o)
-	w.must(err)
-	resource := corev1.SchemeGroupVersion.WithResource("namespaces")
-	m.Add(name, resource, controller.Options{}, func(f *informer.Factory, q *controller.Queue) controller.ReconcileFunc {
-		informer.ClusterScoped[*corev1.Namespace](f, resource, informer.Options{}).AddEventHandler(q.EnqueueSelf())
+	f.must(err)
+	namespaces := corev1.SchemeGroupVersion.WithResource("namespaces")
+	m.Add(name, namespaces, controller.Options{}, func(factory *informer.Factory, q *controller.Queue) controller.ReconcileFunc {
+		informer.ClusterScoped[*corev1.Namespace](factory, namespaces, informer.Options{}).AddEventHandler(q.EnqueueSelf())
 		return func(context.Context, cache.ObjectName) (controller.Result, error) {
 			return controller.Result{}, controller.TerminalError(errors.New("the tenant has no budget"))
 		}
 	})
 	stopped := make(chan error)
-	go func() { stopped <- m.Run(w.Context()) }()
-	w.Cleanup(func() { w.must(<-stopped) })
+	go func() { stopped <- m.Run(f.Context()) }()
+	f.Cleanup(func() { f.must(<-stopped) })
 	return o.MetricsAddress
 }
 
 // startKubelet creates a running pod on a node whose kubelet only forwards ports, to this machine. It returns the
 // number of open connections.
-func (w *world) startKubelet(podName string) *atomic.Int32 {
-	w.Helper()
+func (f *fixture) startKubelet(podName string) *atomic.Int32 {
+	f.Helper()
 	if len(validation.IsDNS1123Subdomain(podName)) > 0 {
-		skipUnlessCI(w, "needs a hostname that is a valid pod name")
+		skipUnlessCI(f, "needs a hostname that is a valid pod name")
 	}
 	var connections atomic.Int32
 	kubelet := httptest.NewTLSServer(http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
@@ -156,21 +153,21 @@ func (w *world) startKubelet(podName string) *atomic.Int32 {
 			<-connection.CloseChan()
 		}
 	}))
-	w.Cleanup(kubelet.Close)
+	f.Cleanup(kubelet.Close)
 
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "local"}}
 	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
 	node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(kubelet.Listener.Addr().(*net.TCPAddr).Port)
-	_, err := w.kube.CoreV1().Nodes().Create(w.Context(), node, metav1.CreateOptions{})
-	w.must(err)
-	pod, err := w.kube.CoreV1().Pods(w.ns).Create(w.Context(), &corev1.Pod{
+	_, err := f.kube.CoreV1().Nodes().Create(f.Context(), node, metav1.CreateOptions{})
+	f.must(err)
+	pod, err := f.kube.CoreV1().Pods(f.ns).Create(f.Context(), &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: podName},
 		Spec:       corev1.PodSpec{NodeName: node.Name, Containers: []corev1.Container{{Name: "c", Image: "c"}}},
 	}, metav1.CreateOptions{})
-	w.must(err)
+	f.must(err)
 	pod.Status.Phase = corev1.PodRunning
-	_, err = w.kube.CoreV1().Pods(w.ns).UpdateStatus(w.Context(), pod, metav1.UpdateOptions{})
-	w.must(err)
+	_, err = f.kube.CoreV1().Pods(f.ns).UpdateStatus(f.Context(), pod, metav1.UpdateOptions{})
+	f.must(err)
 	return &connections
 }
 
@@ -183,7 +180,8 @@ func forwardStream(stream httpstream.Stream, replySent <-chan struct{}) error {
 		}
 		if local, err := net.Dial("tcp", "127.0.0.1:"+stream.Headers().Get(corev1.PortHeader)); err == nil {
 			defer local.Close()
-			go io.Copy(stream, local)
+			// An error only means that one side has closed the connection.
+			go func() { _, _ = io.Copy(stream, local) }()
 			_, _ = io.Copy(local, stream)
 		}
 	}()

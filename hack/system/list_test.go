@@ -19,51 +19,35 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/sharding"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// newBareWorld returns a namespace on the shared control plane, without controllers.
-func newBareWorld(t *testing.T) *world {
-	t.Parallel()
-	return bareWorldOn(t, cluster(t))
-}
-
-func bareWorldOn(t *testing.T, control *controlplane.ControlPlane) *world {
-	return &world{T: t, control: control, ns: control.Namespace(t), kube: kubernetes.NewForConfigOrDie(control.Config())}
-}
-
-// intercepted returns a config whose requests go through f.
-func (w *world) intercepted(f func(r *http.Request, next http.RoundTripper) (*http.Response, error)) *rest.Config {
-	config := w.control.Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return roundTripper(func(r *http.Request) (*http.Response, error) { return f(r.Clone(r.Context()), next) })
-	})
-	return config
-}
-
-func syncedInformer[T informer.Type](w *world, config *rest.Config, r schema.GroupVersionResource, o informer.Options) *informer.Informer {
-	w.Helper()
+// syncedInformer runs an informer until the test ends, and waits for it to sync.
+func syncedInformer[T informer.Type](f *fixture, config *rest.Config, r schema.GroupVersionResource,
+	o informer.Options) *informer.Informer {
+	f.Helper()
 	i, err := informer.New[T](config, r, o)
-	w.must(err)
-	go i.RunWithContext(w.Context())
-	w.eventually("the cache to sync", func() string { return i.Status().Error })
+	f.must(err)
+	go i.RunWithContext(f.Context())
+	poll.Eventually(f, "the cache to sync", func() error { return equal(i.Status().Error, "") })
 	return i
 }
 
-func (w *world) createConfigMaps(count int, data string) {
-	w.Helper()
+func (f *fixture) createConfigMaps(count int, data string) {
+	f.Helper()
 	for range count {
 		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "m-"}, Data: map[string]string{"k": data}}
-		_, err := w.kube.CoreV1().ConfigMaps(w.ns).Create(w.Context(), m, metav1.CreateOptions{})
-		w.must(err)
+		_, err := f.configMaps().Create(f.Context(), m, metav1.CreateOptions{})
+		f.must(err)
 	}
 }
 
@@ -79,21 +63,20 @@ type freeForm struct {
 // Objects that the API server accepts stop no kind of informer, neither in a watch nor in a list.
 func TestHostileObjects(t *testing.T) {
 	t.Parallel()
-	control := controlplane.ForTest(t, controlplane.Config{})
-	w := bareWorldOn(t, control)
-	w.must(control.ApplyFile(t.Context(), "testdata/loose-crd.yaml"))
+	f := newFixture(t, sharedCluster(t))
 	create := func(name, spec string) error {
-		body := fmt.Appendf(nil, `{"apiVersion":"networking.tejo.dev/v1alpha1","kind":"ApplicationRoute","metadata":{"name":%q},"spec":%s}`, name, spec)
-		_, err := w.kube.CoreV1().RESTClient().Post().AbsPath("/apis/networking.tejo.dev/v1alpha1/namespaces", w.ns, "applicationroutes").Body(body).DoRaw(t.Context())
+		const object = `{"apiVersion":"networking.tejo.dev/v1alpha1","kind":"ApplicationRoute","metadata":{"name":%q},"spec":%s}`
+		path := "/apis/networking.tejo.dev/v1alpha1/namespaces/" + f.ns + "/applicationroutes"
+		_, err := f.kube.CoreV1().RESTClient().Post().AbsPath(path).Body(fmt.Appendf(nil, object, name, spec)).DoRaw(t.Context())
 		return err
 	}
 	start := func() []*informer.Informer {
-		config, o := control.Config(), informer.Options{}
+		config, o := f.control.Config(), informer.Options{Namespace: f.ns}
 		return []*informer.Informer{
-			syncedInformer[*freeForm](w, config, resource, o),
-			syncedInformer[*networking.ApplicationRoute](w, config, resource, o),
-			syncedInformer[*unstructured.Unstructured](w, config, resource, o),
-			syncedInformer[*metav1.PartialObjectMetadata](w, config, resource, o),
+			syncedInformer[*freeForm](f, config, applicationroute.Resource, o),
+			syncedInformer[*networking.ApplicationRoute](f, config, applicationroute.Resource, o),
+			syncedInformer[*unstructured.Unstructured](f, config, applicationroute.Resource, o),
+			syncedInformer[*metav1.PartialObjectMetadata](f, config, applicationroute.Resource, o),
 		}
 	}
 	watching := start()
@@ -101,114 +84,163 @@ func TestHostileObjects(t *testing.T) {
 		return `{"values":` + strings.Repeat("[", depth) + strings.Repeat("]", depth) + "}"
 	}
 	if create("deeper", nested(9999)) == nil {
-		t.Error("the API server accepts more depth than this test tries")
+		t.Error("the API server accepts a depth of 9999, want 9998 to be its limit")
 	}
-	w.must(create("deep", nested(9998)))
-	w.must(create("quantity", `{"size":"1e-999999999"}`))
-	w.must(create("the-last", `{}`))
+	f.must(create("deep", nested(9998)))
+	f.must(create("quantity", `{"size":"1e-999999999"}`))
+	f.must(create("the-last", `{}`))
 	for n, i := range append(watching, start()...) {
-		w.eventually(fmt.Sprint("informer ", n), func() string {
-			_, found, err := i.GetIndexer().GetByKey(w.ns + "/the-last")
+		poll.Eventually(t, fmt.Sprint("informer ", n), func() error {
+			_, found, _ := i.GetIndexer().GetByKey(f.ns + "/the-last")
 			if s := i.Status(); !found || s.Objects != 3 || s.Error != "" {
-				return fmt.Sprintf("%+v, %v", s, err)
+				return fmt.Errorf("got found=%t for the last object and the status %+v, want all 3 objects and no error", found, s)
 			}
-			return ""
+			return nil
 		})
 	}
-	if _, _, err := watching[0].GetIndexer().GetByKey(w.ns + "/quantity"); fmt.Sprint(err) != `/spec/size is "1e-999999999": the quantity is out of range` {
-		t.Error(err)
-	}
+	_, _, err := watching[0].GetIndexer().GetByKey(f.ns + "/quantity")
+	f.check("the error of a huge exponent", equal(fmt.Sprint(err), `/spec/size is "1e-999999999": the quantity is out of range`))
 }
 
-// The API server ends a list after a timeout. Here that is 2 seconds instead of 60, and all objects take 8.
+// The API server ends a list after a timeout, and the informer has to ask for a smaller page.
+//
+// The passing of time is the subject. A page of the size that the informer tries second has a timeout of 1 second instead
+// of 60, and is read so slowly that it cannot fit: it is several times as large as the connection's buffers. All other
+// pages may take any time, so a slow machine changes nothing.
 func TestSlowList(t *testing.T) {
-	w := newBareWorld(t)
-	const count = 80
-	w.createConfigMaps(count, strings.Repeat("x", 300<<10))
-	config := w.intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
-		if !r.URL.Query().Has("watch") {
-			r.URL.RawQuery += "&timeout=2s"
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	const count = 40
+	f.createConfigMaps(count, strings.Repeat("x", 500<<10))
+	var (
+		pages    atomic.Int32
+		tooLarge atomic.Value // the limit of the second page
+		slow     atomic.Bool
+	)
+	config := f.intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+		if query := r.URL.Query(); !query.Has("watch") {
+			if pages.Add(1) == 2 {
+				tooLarge.Store(query.Get("limit"))
+			}
+			slow.Store(tooLarge.Load() == query.Get("limit"))
+			if slow.Load() {
+				r.URL.RawQuery += "&timeout=1s"
+			}
 		}
 		response, err := next.RoundTrip(r)
-		if err == nil && response.StatusCode == http.StatusOK && !strings.Contains(response.Header.Get("Content-Type"), "protobuf") {
-			t.Error("a built-in kind with a Transform is not protobuf")
+		if err == nil && response.StatusCode == http.StatusOK {
+			f.check("the content type of a built-in kind with a Transform", contains(response.Header.Get("Content-Type"), "protobuf"))
 		}
 		return response, err
 	})
 	config.DisableCompression = true
-	slow := func(informer.Object) { time.Sleep(100 * time.Millisecond) }
-	i := syncedInformer[*corev1.ConfigMap](w, config, configMaps, informer.Options{Namespace: w.ns, Transform: slow})
-	if got := i.Status().Objects; got != count {
-		t.Errorf("%d objects", got)
+	delay := func(informer.Object) {
+		if slow.Load() {
+			time.Sleep(250 * time.Millisecond)
+		}
+	}
+	i := syncedInformer[*corev1.ConfigMap](f, config, configMaps, informer.Options{Namespace: f.ns, Transform: delay})
+	f.check("cached objects", equal(i.Status().Objects, count))
+	if got := pages.Load(); got < 3 {
+		t.Errorf("got %d requests for pages, want more than 2 because the second times out", got)
 	}
 }
 
 // A failure of a later page loses nothing, and neither does an undecodable object on any page.
 func TestPageFails(t *testing.T) {
-	w := newBareWorld(t)
-	routes := dynamic.NewForConfigOrDie(w.control.Config()).Resource(resource).Namespace(w.ns)
-	for n := range 30 {
-		_, err := routes.Create(t.Context(), route(fmt.Sprintf("r%02d", n), []string{"1s", "1s", "1"}[n%3]), metav1.CreateOptions{})
-		w.must(err)
-	}
-	for code, wantFirstPages := range map[int]int32{http.StatusGone: 2, http.StatusTooManyRequests: 1, http.StatusOK: 1} {
-		var failed atomic.Bool
-		var firstPages atomic.Int32
-		config := w.intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
-			response, err := next.RoundTrip(r)
-			switch query := r.URL.Query(); {
-			case err != nil || query.Has("watch") || response.StatusCode != http.StatusOK:
-			case !query.Has("continue"):
-				firstPages.Add(1)
-			case !failed.Swap(true): // with 200, the page is cut
-				body, _ := io.ReadAll(response.Body)
-				response.StatusCode, response.Body = code, io.NopCloser(bytes.NewReader(body[:len(body)/2]))
+	t.Parallel()
+	for name, c := range map[string]struct {
+		code           int
+		wantFirstPages int32
+	}{
+		"the continue token has expired": {http.StatusGone, 2},
+		"the request is throttled":       {http.StatusTooManyRequests, 1},
+		"the response is cut":            {http.StatusOK, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, sharedCluster(t))
+			for n := range 30 {
+				timeout := []string{"1s", "1s", "1"}[n%3]
+				_, err := f.untypedRoutes().Create(t.Context(), untypedRoute(fmt.Sprintf("r%02d", n), timeout), metav1.CreateOptions{})
+				f.must(err)
 			}
-			return response, err
+			var failed atomic.Bool
+			var firstPages atomic.Int32
+			config := f.intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+				response, err := next.RoundTrip(r)
+				switch query := r.URL.Query(); {
+				case err != nil || query.Has("watch") || response.StatusCode != http.StatusOK:
+				case !query.Has("continue"):
+					firstPages.Add(1)
+				case !failed.Swap(true):
+					body := readBody(f, response)
+					response.StatusCode, response.Body = c.code, io.NopCloser(bytes.NewReader(body[:len(body)/2]))
+				}
+				return response, err
+			})
+			options := informer.Options{Namespace: f.ns}
+			s := syncedInformer[*networking.ApplicationRoute](f, config, applicationroute.Resource, options).Status()
+			f.check("cached objects", equal(s.Objects, 30))
+			f.check("undecodable objects", equal(len(s.Undecodable), 10))
+			f.check("whether a page has failed", equal(failed.Load(), true))
+			f.check("requests for the first page", equal(firstPages.Load(), c.wantFirstPages))
 		})
-		s := syncedInformer[*networking.ApplicationRoute](w, config, resource, informer.Options{Namespace: w.ns}).Status()
-		if s.Objects != 30 || len(s.Undecodable) != 10 || !failed.Load() || firstPages.Load() != wantFirstPages {
-			t.Errorf("status %d: %d objects, %d undecodable, %d first pages", code, s.Objects, len(s.Undecodable), firstPages.Load())
-		}
 	}
+}
+
+// readBody reads and closes the body of a response.
+func readBody(f *fixture, response *http.Response) []byte {
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	f.check("read the response", err)
+	return body
 }
 
 // ComponentStatuses are computed for each request: they have no resourceVersion and cannot be watched.
 func TestResourceWithoutVersion(t *testing.T) {
-	w := newBareWorld(t)
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
 	var watches atomic.Int32
-	config := w.intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+	config := f.intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 		if r.URL.Query().Has("watch") {
 			watches.Add(1)
 		}
 		return next.RoundTrip(r)
 	})
-	i := syncedInformer[*corev1.ComponentStatus](w, config, corev1.SchemeGroupVersion.WithResource("componentstatuses"),
+	i := syncedInformer[*corev1.ComponentStatus](f, config, corev1.SchemeGroupVersion.WithResource("componentstatuses"),
 		informer.Options{ConsistencyCheckInterval: time.Second})
-	eventually(t, "two relists", func() bool {
+	poll.Eventually(t, "two relists", func() error {
 		if s := i.Status(); s.Error != "" || s.Objects == 0 {
-			t.Fatalf("%+v", s)
+			t.Fatalf("got the status %+v, want objects and no error", s)
 		}
-		return watches.Load() >= 3
+		if got := watches.Load(); got < 3 {
+			return fmt.Errorf("got %d watch requests, want at least 3", got)
+		}
+		return nil
 	})
 }
 
 // Two shard selectors partition the objects, whether the API server applies them or ignores them.
 func TestShardSelector(t *testing.T) {
-	t.Run("gate off", func(t *testing.T) { testShardSelector(newBareWorld(t), false) })
+	t.Parallel()
+	t.Run("gate off", func(t *testing.T) {
+		t.Parallel()
+		testShardSelector(newFixture(t, sharedCluster(t)), false)
+	})
 	t.Run("gate on", func(t *testing.T) {
 		t.Parallel()
 		gate := controlplane.Config{ExtraAPIServerArgs: []string{"--feature-gates=ShardedListAndWatch=true"}}
-		testShardSelector(bareWorldOn(t, controlplane.ForTest(t, gate)), true)
+		testShardSelector(newFixture(t, controlplane.ForTest(t, gate)), true)
 	})
 }
 
-func testShardSelector(w *world, serverFilters bool) {
+func testShardSelector(f *fixture, serverFilters bool) {
 	var sent atomic.Int32
-	config := w.intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+	config := f.intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 		response, err := next.RoundTrip(r)
 		if err == nil && !r.URL.Query().Has("watch") {
-			body, _ := io.ReadAll(response.Body)
+			body := readBody(f, response)
 			sent.Add(int32(bytes.Count(body, []byte("listed-object"))))
 			response.Body = io.NopCloser(bytes.NewReader(body))
 		}
@@ -216,58 +248,71 @@ func testShardSelector(w *world, serverFilters bool) {
 	})
 	shard := func(start, end string) cache.Store {
 		selector := sharding.NewSelector(sharding.ShardRangeRequirement{Key: "object.metadata.uid", Start: start, End: end})
-		return syncedInformer[*corev1.ConfigMap](w, config, configMaps, informer.Options{Namespace: w.ns, ShardSelector: selector}).GetStore()
+		options := informer.Options{Namespace: f.ns, ShardSelector: selector}
+		return syncedInformer[*corev1.ConfigMap](f, config, configMaps, options).GetStore()
 	}
-	w.createConfigMaps(40, "listed-object")
+	f.createConfigMaps(40, "listed-object")
 	low, high := shard("0x0000000000000000", "0x8000000000000000"), shard("0x8000000000000000", "0x10000000000000000")
-	if n := sent.Load(); n == 40 != serverFilters {
-		w.Errorf("the API server has sent %d objects for 40", n)
+	wantSent := 80 // all objects to each shard
+	if serverFilters {
+		wantSent = 40
 	}
-	w.createConfigMaps(40, "watched")
-	eventually(w.T, "all objects", func() bool { return sets.New(low.ListKeys()...).Insert(high.ListKeys()...).Len() == 80 })
+	f.check("objects that the API server has listed", equal(int(sent.Load()), wantSent))
+	f.createConfigMaps(40, "watched")
+	poll.Eventually(f, "the shards to have all objects", func() error {
+		return equal(sets.New(low.ListKeys()...).Insert(high.ListKeys()...).Len(), 80)
+	})
 	if a, b := len(low.ListKeys()), len(high.ListKeys()); a+b != 80 || a == 0 || b == 0 {
-		w.Errorf("the shards have %d and %d objects", a, b)
+		f.Errorf("the shards have %d and %d objects, want some in each and 80 in all", a, b)
 	}
 }
 
 // A generated factory's lister returns what it does without us, and an Update of a cached object loses nothing.
 func TestGeneratedFactory(t *testing.T) {
-	w := newBareWorld(t)
-	w.createConfigMaps(1, "v")
-	config, o := w.control.Config(), informer.Options{Namespace: w.ns}
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.createConfigMaps(1, "v")
+	config, o := f.control.Config(), informer.Options{Namespace: f.ns}
 	read := func(adopt func(informers.SharedInformerFactory)) *corev1.ConfigMap {
-		f := informers.NewSharedInformerFactoryWithOptions(w.kube, 0, informers.WithNamespace(w.ns), informers.WithTransform(func(o any) (any, error) {
+		transform := func(o any) (any, error) {
 			o.(*corev1.ConfigMap).Labels = map[string]string{"transformed": "yes"}
 			return o, nil
-		}))
-		adopt(f)
-		lister := f.Core().V1().ConfigMaps().Lister()
-		if informer.Into(f, config, &corev1.ConfigMap{}, configMaps, o) == nil {
-			t.Error("Into succeeds too late")
 		}
-		f.Start(t.Context().Done())
-		f.WaitForCacheSync(t.Context().Done())
-		all, err := lister.ConfigMaps(w.ns).List(labels.Everything())
-		w.must(err)
+		options := []informers.SharedInformerOption{informers.WithNamespace(f.ns), informers.WithTransform(transform)}
+		factory := informers.NewSharedInformerFactoryWithOptions(f.kube, 0, options...)
+		adopt(factory)
+		lister := factory.Core().V1().ConfigMaps().Lister()
+		if informer.Into(factory, config, &corev1.ConfigMap{}, configMaps, o) == nil {
+			t.Error("Into succeeds after Lister was called, want an error")
+		}
+		factory.Start(t.Context().Done())
+		factory.WaitForCacheSync(t.Context().Done())
+		var all []*corev1.ConfigMap
+		poll.Eventually(t, "the ConfigMap to be cached", func() (err error) { // client-go may start from a stale list
+			all, err = lister.ConfigMaps(f.ns).List(labels.Everything())
+			f.must(err)
+			return equal(len(all), 1)
+		})
 		return all[0]
 	}
 	want := read(func(informers.SharedInformerFactory) {})
-	into := read(func(f informers.SharedInformerFactory) {
-		w.must(informer.Into(f, config, &corev1.ConfigMap{}, configMaps, o))
+	into := read(func(factory informers.SharedInformerFactory) {
+		f.must(informer.Into(factory, config, &corev1.ConfigMap{}, configMaps, o))
 	})
-	informerFor := read(func(f informers.SharedInformerFactory) {
+	informerFor := read(func(factory informers.SharedInformerFactory) {
 		i, err := informer.New[*corev1.ConfigMap](config, configMaps, o)
-		w.must(err)
-		f.InformerFor(&corev1.ConfigMap{}, func(kubernetes.Interface, time.Duration) cache.SharedIndexInformer { return i })
+		f.must(err)
+		factory.InformerFor(&corev1.ConfigMap{}, func(kubernetes.Interface, time.Duration) cache.SharedIndexInformer { return i })
 	})
-	if !reflect.DeepEqual(into, want) || !reflect.DeepEqual(informerFor, want) {
-		t.Errorf("%v\n%v\nwant %v", into, informerFor, want)
+	for name, got := range map[string]*corev1.ConfigMap{"Into": into, "InformerFor": informerFor} {
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("with %s the lister returns %v, want %v", name, got, want)
+		}
 	}
 	for _, o.Transform = range []func(informer.Object){nil, informer.StripManagedFields} {
-		cached := syncedInformer[*corev1.ConfigMap](w, config, configMaps, o).GetStore().List()[0].(*corev1.ConfigMap)
-		updated, err := w.kube.CoreV1().ConfigMaps(w.ns).Update(t.Context(), cached.DeepCopy(), metav1.UpdateOptions{})
-		if err != nil || updated.ResourceVersion != want.ResourceVersion {
-			t.Errorf("Update has changed the object: %v, %v", updated, err)
-		}
+		cached := syncedInformer[*corev1.ConfigMap](f, config, configMaps, o).GetStore().List()[0].(*corev1.ConfigMap)
+		updated, err := f.configMaps().Update(t.Context(), cached.DeepCopy(), metav1.UpdateOptions{})
+		f.must(err)
+		f.check("the resourceVersion after an Update of the cached object", equal(updated.ResourceVersion, want.ResourceVersion))
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 )
 
@@ -30,23 +31,24 @@ func TestPage(t *testing.T) {
 	if err := control.ApplyFile(t.Context(), "../../manifests/crd"); err != nil {
 		t.Fatal(err)
 	}
-	w := newWorldOn(t, control)
-	w.stop() // the controllers in this process
-	p := w.run(control.KubeconfigFile(), "--namespaces=")
-	w.arrange()
+	f := newFixture(t, control)
+	p := f.runBinary(control.KubeconfigFile(), "--namespaces=")
+	f.arrange()
 	page := "http://" + p.debug + "/"
 	b.show(1360, 850, "light")
 	perform(b, chromedp.Navigate(page+"#prod/payments"))
 	b.until("what is asked for", "document.querySelector('aside')?.innerText.startsWith('prod/payments has converged')")
 
-	w.rollOutAnew("prod/payments")
-	began := time.Now()
-	b.until("the change to be on its way", "document.querySelector('.dot.here') != null")
-	t.Logf("a change is on its way after %v", time.Since(began))
+	// The dot of a change is on the page only for a moment, which polling could miss.
+	b.eval(`new MutationObserver(() => { window.sawChange ||= document.querySelector('.dot.here') != null })
+		.observe(document.body, {subtree: true, childList: true, attributes: true})`)
+	f.rollOutAnew("prod/payments")
+	b.until("the change to be on its way", "window.sawChange")
 
-	for b.eval("document.activeElement.hash") != "#shop/cart" {
+	poll.Eventually(t, "the Tab key to reach shop/cart", func() error {
 		perform(b, chromedp.KeyEvent(kb.Tab))
-	}
+		return equal(b.eval("document.activeElement.hash"), "#shop/cart")
+	})
 	b.eval("document.querySelector('input').value = 'shop/'") // The others go, and the focus stays.
 	b.until("a shorter list", "document.querySelector('#found').children.length < 10")
 	perform(b, chromedp.KeyEvent(kb.Enter))
@@ -54,39 +56,40 @@ func TestPage(t *testing.T) {
 
 	if *update {
 		b.eval("document.querySelector('input').value = ''")
-		w.record(page+"debug/", "../../docs/pipeline.html")
+		f.record(page+"debug/", "../../docs/pipeline.html")
 		b.eval("document.activeElement.blur(), scrollTo(0, 0)")
 		for _, scheme := range []string{"light", "dark"} {
 			b.show(1360, 850, scheme)
-			w.rollOutAnew("prod/payments", "prod/ledger", "prod/accounts", "shop/search", "shop/checkout")
+			f.rollOutAnew("prod/payments", "prod/ledger", "prod/accounts", "shop/search", "shop/checkout")
 			b.until("much to be on its way", "document.querySelectorAll('.dot').length > 3")
 			b.picture("../../docs/page-" + scheme + ".png")
 		}
 	}
 	b.show(390, 844, "light")
-	if got := b.eval("document.scrollingElement.scrollWidth"); got != "390" {
-		t.Errorf("%s pixels wide on a phone", got)
-	}
+	f.check("the width on a phone", equal(b.eval("document.scrollingElement.scrollWidth"), "390"))
 	if _, found := b.requested.Load(page); !found {
-		t.Error("the browser's requests were not recorded")
+		t.Errorf("got no request for %s, want the browser's requests to be recorded", page)
 	}
 	for key := range b.requested.Range {
 		if url := key.(string); !strings.HasPrefix(url, page) && !strings.HasPrefix(url, "data:") {
-			t.Errorf("the page asks %s", url)
+			t.Errorf("the page requests %s, want only URLs under %s", url, page)
 		}
 	}
 }
 
 func (b *browser) until(what, expression string) {
 	b.Helper()
-	controlplane.Eventually(b, time.Minute, what, func() (bool, string) {
-		return b.eval(expression) == "true", b.eval("document.body.innerText")
+	poll.Eventually(b, what, func() error {
+		if got := b.eval(expression); got != "true" {
+			return fmt.Errorf("got %s for %s, want true; the page shows:\n%s", got, expression, b.eval("document.body.innerText"))
+		}
+		return nil
 	})
 }
 
 // arrange makes a small company's cluster, in which something is wrong here and there.
-func (w *world) arrange() {
-	w.Helper()
+func (f *fixture) arrange() {
+	f.Helper()
 	apps := "batch/reports=3 mail/inbox=1 mail/outbox=1 prod/payments=3 prod/accounts=2 prod/invoices=2 prod/ledger=2 " +
 		"shop/cart=2 shop/catalog=1 shop/checkout=2 shop/images=2 shop/search=2"
 	for team := range 8 {
@@ -107,9 +110,9 @@ func (w *world) arrange() {
 ---
 `, namespace, name, replicas, config)
 	}
-	w.must(w.control.Apply(w.Context(), []byte(objects)))
+	f.must(f.control.Apply(f.Context(), []byte(objects)))
 
-	w.aPod("shop", "a pod of cart that runs", func(p *corev1.Pod) string {
+	f.patchPodStatus("shop", "a pod of cart that runs", func(p *corev1.Pod) string {
 		if strings.HasPrefix(p.Name, "cart-") && p.Status.Phase == corev1.PodRunning {
 			return crashing
 		}
@@ -134,20 +137,20 @@ webhooks:
 `
 
 // rollOutAnew gives WebApps another image.
-func (w *world) rollOutAnew(apps ...string) {
-	w.Helper()
-	clients := versioned.NewForConfigOrDie(w.control.Config()).PlatformV1alpha1()
+func (f *fixture) rollOutAnew(apps ...string) {
+	f.Helper()
+	clients := versioned.NewForConfigOrDie(f.control.Config()).PlatformV1alpha1()
 	for _, app := range apps {
 		namespace, name, _ := strings.Cut(app, "/")
 		patch := fmt.Appendf(nil, `{"spec": {"image": "registry.example.com/%s:%d"}}`, name, time.Now().Unix())
-		_, err := clients.WebApps(namespace).Patch(w.Context(), name, types.MergePatchType, patch, metav1.PatchOptions{})
-		w.must(err)
+		_, err := clients.WebApps(namespace).Patch(f.Context(), name, types.MergePatchType, patch, metav1.PatchOptions{})
+		f.must(err)
 	}
 }
 
 // record makes a copy of the page that plays what the server has responded.
-func (w *world) record(debug, file string) {
-	w.Helper()
+func (f *fixture) record(debug, file string) {
+	f.Helper()
 	var tape struct {
 		Pipeline []map[string]json.RawMessage `json:"pipeline"` // each with what has changed since the last one
 		Explain  map[string]json.RawMessage   `json:"explain"`
@@ -155,10 +158,10 @@ func (w *world) record(debug, file string) {
 	seen := map[string]json.RawMessage{}
 	for second := range 12 {
 		if second%5 == 1 {
-			w.rollOutAnew("prod/payments", "shop/search", "team-01/web", "team-02/api")
+			f.rollOutAnew("prod/payments", "shop/search", "team-01/web", "team-02/api")
 		}
 		var response map[string]json.RawMessage
-		w.must(json.Unmarshal([]byte(get(debug+"pipeline?kind=webapp")), &response))
+		f.must(json.Unmarshal([]byte(get(debug+"pipeline?kind=webapp")), &response))
 		for name, value := range response {
 			if string(seen[name]) == string(value) {
 				delete(response, name)
@@ -166,18 +169,18 @@ func (w *world) record(debug, file string) {
 			seen[name] = value
 		}
 		tape.Pipeline = append(tape.Pipeline, response)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // the recording is played at one response per second
 	}
 	var objects []diagnosis
-	w.must(json.Unmarshal(seen["Objects"], &objects))
+	f.must(json.Unmarshal(seen["Objects"], &objects))
 	tape.Explain = map[string]json.RawMessage{}
 	for _, o := range objects {
 		tape.Explain[o.Key] = json.RawMessage(get(debug + "explain?format=json&kind=webapp&key=" + o.Key))
 	}
 	data, err := json.Marshal(tape)
-	w.must(err)
+	f.must(err)
 	page, err := os.ReadFile("../../pkg/controller/explain/page.html")
-	w.must(err)
+	f.must(err)
 	text := strings.Replace(string(page), "const tape = null", "const tape = "+string(data), 1)
-	w.must(os.WriteFile(file, []byte(text), 0o600))
+	f.must(os.WriteFile(file, []byte(text), 0o600))
 }

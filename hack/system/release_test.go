@@ -41,13 +41,13 @@ func TestRelease(t *testing.T) {
 		t.Error("the SBOM does not list client-go")
 	}
 
-	w := newEmptyWorld(t, controlplane.Config{})
-	deployed := w.deploy("IMAGE="+repository+":v1.2.3", "OVERLAYS=manifests manifests/shard").Containers[0].Image
+	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+	deployed := f.deploy("IMAGE="+repository+":v1.2.3", "OVERLAYS=manifests manifests/shard").Containers[0].Image
 	if !strings.Contains(install, "image: "+deployed+"\n") {
 		t.Errorf("install.yaml does not refer to %s", deployed)
 	}
 	for _, architecture := range []string{"amd64", "arm64"} {
-		w.must(validate.Image(w.pull(deployed, architecture)))
+		f.must(validate.Image(f.pull(deployed, architecture)))
 	}
-	stdout(t, w.asAdmin(controlplane.Binary(t, "kubectl"), "apply", "-f", first+"install.yaml"))
+	stdout(t, f.asAdmin(controlplane.Binary(t, "kubectl"), "apply", "-f", first+"install.yaml"))
 }

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/metadata"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -26,64 +26,66 @@ import (
 func TestShards(t *testing.T) {
 	const count = 300
 	shards := []string{"", "a", "b"}
-	w := bareWorldOn(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
-	w.must(w.control.ApplyFile(t.Context(), "../../manifests/crd"))
-	w.apps = versioned.NewForConfigOrDie(w.control.Config()).PlatformV1alpha1().WebApps(w.ns)
+	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	f.must(f.control.ApplyFile(t.Context(), "../../manifests/crd"))
 	apply := func(n int, shard, replicas string) {
 		if shard != "" {
 			shard = informer.ShardLabel + ": " + shard
 		}
 		name := fmt.Sprint("web-", n)
-		app := fmt.Appendf(nil, "{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, metadata: {name: %s, labels: {%s}}, spec: {image: web, %s}}", name, shard, replicas)
-		_, err := w.apps.Patch(t.Context(), name, types.ApplyPatchType, app, metav1.PatchOptions{FieldManager: "test"})
-		w.must(err)
+		const template = "{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, " +
+			"metadata: {name: %s, labels: {%s}}, spec: {image: web, %s}}"
+		app := fmt.Appendf(nil, template, name, shard, replicas)
+		_, err := f.apps.Patch(t.Context(), name, types.ApplyPatchType, app, metav1.PatchOptions{FieldManager: "test"})
+		f.must(err)
 	}
 	for n := range count {
 		apply(n, shards[n%3], fmt.Sprint("replicas: ", 1+n%10/9))
 	}
 	var leaders []*process
 	for _, shard := range shards {
-		leaders = append(leaders, w.run(w.control.KubeconfigFile(), "--shard="+shard))
+		leaders = append(leaders, f.runBinary(f.control.KubeconfigFile(), "--shard="+shard))
 	}
-	before := w.convergedObjects()
-	w.serves(leaders[0].metrics+"/metrics", `steadwatch_shard_objects{controller="webapp",object_shard="b"} 100`)
+	before := f.convergedObjects()
+	f.waitForResponse("http://"+leaders[0].metrics+"/metrics", `steadwatch_shard_objects{controller="webapp",object_shard="b"} 100`)
 	eachCachesAThird := func() {
 		for n, label := range []string{"", `shard="a",`, `shard="b",`} {
 			for _, resource := range []string{"webapps.platform.tejo.dev", "deployments.apps"} {
-				w.serves(leaders[n].metrics+"/metrics",
-					fmt.Sprintf("steadwatch_informer_objects{resource=%q,%swatched_namespace=%q} 100\n", resource, label, w.ns))
+				f.waitForResponse("http://"+leaders[n].metrics+"/metrics",
+					fmt.Sprintf("steadwatch_informer_objects{resource=%q,%swatched_namespace=%q} 100\n", resource, label, f.ns))
 			}
 		}
 	}
 	eachCachesAThird()
 
-	standby := w.run(w.control.KubeconfigFile(), "--shard=a")
+	standby := f.runBinary(f.control.KubeconfigFile(), "--shard=a")
 	for n := range count {
 		apply(n, shards[(n+1)%3], "") // without replicas, the new shard has to keep the number that it finds
 		if n == count/2 {
-			w.must(leaders[1].Process.Kill())
+			f.must(leaders[1].Kill())
 			leaders[1] = standby
 		}
 	}
-	if replaced := before.SymmetricDifference(w.convergedObjects()); len(replaced) > 0 || len(before) < 4*count {
-		t.Errorf("of %d objects, these were deleted or created: %v", len(before), sets.List(replaced))
+	if replaced := before.SymmetricDifference(f.convergedObjects()); len(replaced) > 0 || len(before) < 4*count {
+		t.Errorf("got %d objects, of which %v were deleted or created, want at least %d and none replaced",
+			len(before), sets.List(replaced), 4*count)
 	}
 	eachCachesAThird()
 }
 
 // convergedObjects waits until all WebApps are Ready and their children are in their shards. It returns the identity of
 // everything that they own.
-func (w *world) convergedObjects() (objects sets.Set[string]) {
-	w.Helper()
+func (f *fixture) convergedObjects() (objects sets.Set[string]) {
+	f.Helper()
 	core, apps := corev1.SchemeGroupVersion, appsv1.SchemeGroupVersion
-	controlplane.Eventually(w, 10*time.Minute, "all WebApps have converged", func() (bool, string) {
-		time.Sleep(time.Second)
-		list, err := w.apps.List(w.Context(), metav1.ListOptions{})
-		w.must(err)
+	client := metadata.NewForConfigOrDie(f.control.Config())
+	poll.EventuallyWithin(f, 10*time.Minute, "all WebApps to converge", func() error {
+		list, err := f.apps.List(f.Context(), metav1.ListOptions{})
+		f.must(err)
 		shardOf := map[string]string{}
 		for _, app := range list.Items {
 			if !meta.IsStatusConditionTrue(app.Status.Conditions, "Ready") || app.Status.ObservedGeneration != app.Generation {
-				return false, fmt.Sprint(app.Name, app.Status)
+				return fmt.Errorf("%s: got the status %+v, want Ready at generation %d", app.Name, app.Status, app.Generation)
 			}
 			shardOf[app.Name] = app.Labels[informer.ShardLabel]
 		}
@@ -91,16 +93,16 @@ func (w *world) convergedObjects() (objects sets.Set[string]) {
 		for _, r := range []schema.GroupVersionResource{
 			apps.WithResource("deployments"), core.WithResource("services"), apps.WithResource("replicasets"), core.WithResource("pods"),
 		} {
-			owned, err := metadata.NewForConfigOrDie(w.control.Config()).Resource(r).Namespace(w.ns).List(w.Context(), metav1.ListOptions{})
-			w.must(err)
+			owned, err := client.Resource(r).Namespace(f.ns).List(f.Context(), metav1.ListOptions{})
+			f.must(err)
 			for _, o := range owned.Items {
 				if shard, isChild := shardOf[o.Name]; isChild && o.Labels[informer.ShardLabel] != shard {
-					return false, r.Resource + "/" + o.Name + " is in the wrong shard"
+					return fmt.Errorf("%s/%s: got the shard %q, want %q", r.Resource, o.Name, o.Labels[informer.ShardLabel], shard)
 				}
 				objects.Insert(fmt.Sprint(r.Resource, "/", o.Name, " ", o.UID))
 			}
 		}
-		return true, ""
+		return nil
 	})
 	return objects
 }

@@ -16,8 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/controller/explain"
 )
 
 // What an engineer on call meets, on a control plane where Deployments get pods: the first line of the response names the
@@ -28,101 +28,125 @@ func TestSituations(t *testing.T) {
 	if err := control.ApplyFile(t.Context(), "../../manifests/crd"); err != nil { // and no Gateway API
 		t.Fatal(err)
 	}
-	const fix = "→ Fix the cause. The controller then continues by itself."
+
 	for name, situation := range map[string]struct {
-		arrange func(*world)
+		arrange func(*fixture)
 		want    []string // with $ns for the namespace
 	}{
 		"converged": {
-			func(w *world) { w.create() },
+			func(f *fixture) { f.createApp() },
 			[]string{"converged: all 2 pods are up to date and available\n", "→ There is nothing to do."},
 		},
 		"missing ConfigMap": {
-			func(w *world) { w.create(func(s *v1alpha1.WebAppSpec) { s.ConfigRef = "settings" }) },
-			[]string{`blocked: ConfigMap "settings" does not exist`, fix},
+			func(f *fixture) { f.createApp(func(s *v1alpha1.WebAppSpec) { s.ConfigRef = "settings" }) },
+			[]string{`blocked: ConfigMap "settings" does not exist`, fixTheCause},
 		},
 		"undecodable": {
-			func(w *world) { w.create(); w.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`) },
-			[]string{`blocked: /spec/drainTimeout is "1": `, `→ kubectl patch webapps.platform.tejo.dev web --namespace=$ns --type=json -p '`, `'`},
+			func(f *fixture) { f.createApp(); f.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`) },
+			[]string{
+				`blocked: /spec/drainTimeout is "1": `,
+				`→ kubectl patch webapps.platform.tejo.dev web --namespace=$ns --type=json -p '`,
+				`'`,
+			},
 		},
 		"crash loop": {
-			(*world).crash,
-			[]string{"blocked: pod web-", "CrashLoopBackOff: back-off 5m0s (OOMKilled, exit code 137)\n", "→ kubectl logs web-", " -n $ns -c app --previous"},
+			(*fixture).crash,
+			[]string{
+				"blocked: pod web-",
+				"CrashLoopBackOff: back-off 5m0s (OOMKilled, exit code 137)\n",
+				"→ kubectl logs web-",
+				" -n $ns -c app --previous",
+			},
 		},
 		"admission webhook": {
-			(*world).refuseDeployments,
-			[]string{`blocked: admission webhook "images.example.com" denied the request: image "web:1" has no signature. Sign it.` + "\n", fix},
+			(*fixture).refuseDeployments,
+			[]string{
+				`blocked: admission webhook "images.example.com" denied the request: image "web:1" has no signature. Sign it.` + "\n",
+				fixTheCause,
+			},
 		},
 		"foreign child": {
-			func(w *world) { w.createService("web", 80); w.create() },
-			[]string{`blocked: services "web" already exists, controlled by nobody and not by WebApp web. Delete it`, fix},
+			func(f *fixture) { f.createService("web", 80); f.createApp() },
+			[]string{`blocked: services "web" already exists, controlled by nobody and not by WebApp web. Delete it`, fixTheCause},
 		},
 		"quota": {
-			(*world).limitPods,
-			[]string{`blocked: pods "web-`, "is forbidden: exceeded quota: small", fix},
+			(*fixture).limitPods,
+			[]string{`blocked: pods "web-`, "is forbidden: exceeded quota: small", fixTheCause},
 		},
 		"finalizer": {
-			(*world).deleteWhatIsHeld,
-			[]string{"blocked: deleted, but held by the finalizer example.com/backup\n", "→ The controller that set it has to remove it. Find out why it does not."},
+			(*fixture).deleteWhatIsHeld,
+			[]string{
+				"blocked: deleted, but held by the finalizer example.com/backup\n",
+				"→ The controller that set it has to remove it. Find out why it does not.",
+			},
 		},
 		"rollout stuck": {
-			(*world).rollOutWhatIsNeverReady,
+			(*fixture).rollOutWhatIsNeverReady,
 			[]string{"blocked: pod web-", " runs, but is not ready: the probe fails\n", "→ kubectl describe pod web-", " -n $ns"},
 		},
 		"rollout paused": {
-			(*world).pause,
-			[]string{"blocked: the Deployment is paused. Resume it: kubectl rollout resume deployment/web -n $ns\n", fix},
+			(*fixture).pause,
+			[]string{"blocked: the Deployment is paused. Resume it: kubectl rollout resume deployment/web -n $ns\n", fixTheCause},
 		},
 		"no watch": {
-			(*world).failWatches,
-			[]string{"broken: the cache of ", ": no route to host\n", "→ Fix the connection or the permission. The controller then continues by itself."},
+			(*fixture).failWatches,
+			[]string{
+				"broken: the cache of ",
+				": no route to host\n",
+				"→ Fix the connection or the permission. The controller then continues by itself.",
+			},
 		},
 		"no Gateway API": {
-			func(w *world) { w.createRoute("web", "", "shop") },
-			[]string{"blocked: the CRD httproutes.gateway.networking.k8s.io is not installed. Install or upgrade the Gateway API.\n", fix},
+			func(f *fixture) { f.createRoute("web", "", "shop") },
+			[]string{
+				"blocked: the CRD httproutes.gateway.networking.k8s.io is not installed. Install or upgrade the Gateway API.\n",
+				fixTheCause,
+			},
 		},
 	} { // and TestExplainStandby: this process does not lead
 		t.Run(name, func(t *testing.T) {
-			w := newWorldOn(t, control)
-			situation.arrange(w)
+			t.Parallel()
+			f := newFixture(t, control)
+			f.startControllers()
+			situation.arrange(f)
 			kind := "webapp"
 			if strings.Contains(name, "Gateway") {
 				kind = "applicationroute"
 			}
 			var want []string
 			for _, text := range situation.want {
-				want = append(want, strings.ReplaceAll(text, "$ns", w.ns))
+				want = append(want, strings.ReplaceAll(text, "$ns", f.ns))
 			}
-			w.explains(explain.Handler(control.Config(), nil, w.shown...), kind, want...)
+			f.waitForExplanation(f.debugHandler(), kind, want...)
 		})
 	}
 }
 
-// aPod waits for a pod for which f returns the status that it then gets.
-func (w *world) aPod(namespace, what string, f func(*corev1.Pod) (status string)) {
-	w.Helper()
-	w.eventually(what, func() string {
-		pods, err := w.kube.CoreV1().Pods(namespace).List(w.Context(), metav1.ListOptions{})
-		w.must(err)
+// patchPodStatus waits for a pod for which statusFor returns a status, and patches it with that.
+func (f *fixture) patchPodStatus(namespace, what string, statusFor func(*corev1.Pod) (status string)) {
+	f.Helper()
+	poll.Eventually(f, what, func() error {
+		pods, err := f.kube.CoreV1().Pods(namespace).List(f.Context(), metav1.ListOptions{})
+		f.must(err)
 		for _, p := range pods.Items {
-			if status := f(&p); status != "" {
-				_, err := w.kube.CoreV1().Pods(namespace).Patch(w.Context(), p.Name, types.StrategicMergePatchType,
+			if status := statusFor(&p); status != "" {
+				_, err := f.kube.CoreV1().Pods(namespace).Patch(f.Context(), p.Name, types.StrategicMergePatchType,
 					[]byte(`{"status": `+status+`}`), metav1.PatchOptions{}, "status")
-				w.must(err)
-				return ""
+				return err
 			}
 		}
-		return fmt.Sprint(len(pods.Items), " pods")
+		return fmt.Errorf("got %d other pods, want such a pod", len(pods.Items))
 	})
 }
 
-const crashing = `{"conditions": [{"type": "Ready", "status": "False"}], "containerStatuses": [{"name": "app", "image": "web:1", "imageID": "",
+const crashing = `{"conditions": [{"type": "Ready", "status": "False"}],
+	"containerStatuses": [{"name": "app", "image": "web:1", "imageID": "",
 	"state": {"waiting": {"reason": "CrashLoopBackOff", "message": "back-off 5m0s"}},
 	"lastState": {"terminated": {"reason": "OOMKilled", "exitCode": 137}}}]}`
 
-func (w *world) crash() {
-	w.create()
-	w.aPod(w.ns, "a pod that runs", func(p *corev1.Pod) string {
+func (f *fixture) crash() {
+	f.createApp()
+	f.patchPodStatus(f.ns, "a pod that runs", func(p *corev1.Pod) string {
 		if p.Status.Phase != corev1.PodRunning {
 			return ""
 		}
@@ -131,7 +155,7 @@ func (w *world) crash() {
 }
 
 // refuseDeployments runs a webhook as a policy controller has it.
-func (w *world) refuseDeployments() {
+func (f *fixture) refuseDeployments() {
 	webhook := httptest.NewTLSServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		var review admissionv1.AdmissionReview
 		if err := json.NewDecoder(r.Body).Decode(&review); err != nil {
@@ -139,12 +163,12 @@ func (w *world) refuseDeployments() {
 		}
 		review.Response = &admissionv1.AdmissionResponse{UID: review.Request.UID, Result: &metav1.Status{
 			Code: http.StatusForbidden, Reason: metav1.StatusReasonForbidden, Message: `image "web:1" has no signature. Sign it.`}}
-		_ = json.NewEncoder(rw).Encode(review)
+		_ = json.NewEncoder(rw).Encode(review) // the API server reports a broken response
 	}))
-	w.Cleanup(webhook.Close)
+	f.Cleanup(webhook.Close)
 	ca, err := json.Marshal(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: webhook.Certificate().Raw}))
-	w.must(err)
-	w.must(w.control.Apply(w.Context(), fmt.Appendf(nil, `
+	f.must(err)
+	f.must(f.control.Apply(f.Context(), fmt.Appendf(nil, `
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata: {name: images}
@@ -155,63 +179,66 @@ webhooks:
   namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: %s}}
   admissionReviewVersions: [v1]
   sideEffects: None
-`, webhook.URL, ca, w.ns)))
-	w.create()
-}
-
-func (w *world) limitPods() {
-	w.must(w.control.Apply(w.Context(), fmt.Appendf(nil, `{apiVersion: v1, kind: ResourceQuota, metadata: {name: small, namespace: %s}, spec: {hard: {pods: 1}}}`, w.ns)))
-	w.eventually("the quota to count", func() string {
-		quota, err := w.kube.CoreV1().ResourceQuotas(w.ns).Get(w.Context(), "small", metav1.GetOptions{})
-		w.must(err)
-		if len(quota.Status.Hard) == 0 {
-			return "it does not yet"
-		}
-		return ""
+`, webhook.URL, ca, f.ns)))
+	poll.Eventually(f, "the API server to call the webhook", func() error {
+		_, err := f.deployments().Create(f.Context(), newDeployment("probe"), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return contains(fmt.Sprint(err), "denied the request")
 	})
-	w.create()
+	f.createApp()
 }
 
-func (w *world) deleteWhatIsHeld() {
-	w.create()
-	w.condition("Ready", "True Available")
-	_, err := w.apps.Patch(w.Context(), "web", types.JSONPatchType, []byte(`[{"op":"add","path":"/metadata/finalizers/-","value":"example.com/backup"}]`), metav1.PatchOptions{})
-	w.must(err)
-	w.must(w.apps.Delete(w.Context(), "web", metav1.DeleteOptions{}))
+func (f *fixture) limitPods() {
+	const quota = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: small, namespace: %s}, spec: {hard: {pods: 1, secrets: 0}}}"
+	f.must(f.control.Apply(f.Context(), fmt.Appendf(nil, quota, f.ns)))
+	poll.Eventually(f, "the API server to enforce the quota", func() error {
+		probe := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "probe"}}
+		_, err := f.kube.CoreV1().Secrets(f.ns).Create(f.Context(), probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return contains(fmt.Sprint(err), "exceeded quota")
+	})
+	f.createApp()
+}
+
+func (f *fixture) deleteWhatIsHeld() {
+	f.createApp()
+	f.waitForCondition("Ready", "True Available")
+	patch := []byte(`[{"op":"add","path":"/metadata/finalizers/-","value":"example.com/backup"}]`)
+	_, err := f.apps.Patch(f.Context(), "web", types.JSONPatchType, patch, metav1.PatchOptions{})
+	f.must(err)
+	f.must(f.apps.Delete(f.Context(), "web", metav1.DeleteOptions{}))
 }
 
 // rollOutWhatIsNeverReady plays the kubelet for a pod that kwok does not see, since it has no node.
-func (w *world) rollOutWhatIsNeverReady() {
-	w.create()
-	w.condition("Ready", "True Available")
-	_, err := w.kube.AppsV1().Deployments(w.ns).Patch(w.Context(), "web", types.StrategicMergePatchType,
-		[]byte(`{"spec": {"progressDeadlineSeconds": 1, "template": {"spec": {"nodeSelector": {"disk": "none"}}}}}`), metav1.PatchOptions{})
-	w.must(err)
-	w.aPod(w.ns, "a pod without a node", func(p *corev1.Pod) string {
+func (f *fixture) rollOutWhatIsNeverReady() {
+	f.createApp()
+	f.waitForCondition("Ready", "True Available")
+	f.patchDeployment(types.StrategicMergePatchType,
+		`{"spec": {"progressDeadlineSeconds": 1, "template": {"spec": {"nodeSelector": {"disk": "none"}}}}}`)
+	f.patchPodStatus(f.ns, "a pod without a node", func(p *corev1.Pod) string {
 		if p.Spec.NodeSelector == nil || len(p.Status.Conditions) == 0 {
 			return ""
 		}
-		return `{"phase": "Running", "conditions": [{"type": "PodScheduled", "status": "True"}, {"type": "Ready", "status": "False", "message": "the probe fails"}]}`
+		return `{"phase": "Running", "conditions": [
+			{"type": "PodScheduled", "status": "True"},
+			{"type": "Ready", "status": "False", "message": "the probe fails"}]}`
 	})
-	w.condition("Degraded", "True ProgressDeadlineExceeded")
+	f.waitForCondition("Degraded", "True ProgressDeadlineExceeded")
 }
 
-func (w *world) pause() {
-	w.create()
-	w.condition("Ready", "True Available")
-	_, err := w.kube.AppsV1().Deployments(w.ns).Patch(w.Context(), "web", types.MergePatchType, []byte(`{"spec": {"paused": true}}`), metav1.PatchOptions{})
-	w.must(err)
-	w.patch(`{"image": "web:2"}`)
+func (f *fixture) pause() {
+	f.createApp()
+	f.waitForCondition("Ready", "True Available")
+	f.patchDeployment(types.MergePatchType, `{"spec": {"paused": true}}`)
+	f.patchApp(`{"image": "web:2"}`)
 }
 
-func (w *world) failWatches() {
-	w.stop()
-	w.setFault(func(r *http.Request) error {
+func (f *fixture) failWatches() {
+	f.stopControllers()
+	f.setFault(func(r *http.Request) error {
 		if r.URL.Query().Has("watch") {
 			return errors.New("no route to host")
 		}
 		return nil
 	})
-	w.start()
-	w.create()
+	f.startControllers()
+	f.createApp()
 }

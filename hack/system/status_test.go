@@ -16,46 +16,44 @@ import (
 
 // A Node is cluster-scoped, has a condition type of its own, and at first no Ready condition.
 func TestStatusAndExplainOfANode(t *testing.T) {
-	w := newWorld(t)
-	client, events := w.kube.CoreV1().Nodes(), record.NewFakeRecorder(10)
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	client, events := f.kube.CoreV1().Nodes(), record.NewFakeRecorder(10)
 	_, err := client.Create(t.Context(), &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: w.ns, Labels: map[string]string{"pool": w.ns}}}, metav1.CreateOptions{})
-	w.must(err)
+		ObjectMeta: metav1.ObjectMeta{Name: f.ns, Labels: map[string]string{"pool": f.ns}}}, metav1.CreateOptions{})
+	f.must(err)
 	update := func(change func(*corev1.Node)) *corev1.Node {
-		node, err := client.Get(t.Context(), w.ns, metav1.GetOptions{})
-		w.must(err)
+		node, err := client.Get(t.Context(), f.ns, metav1.GetOptions{})
+		f.must(err)
 		changed := node.DeepCopy()
 		change(changed)
-		w.must(status.Update(t.Context(), client, events, node, changed))
-		node, err = client.Get(t.Context(), w.ns, metav1.GetOptions{})
-		w.must(err)
+		f.must(status.Update(t.Context(), client, events, node, changed))
+		node, err = client.Get(t.Context(), f.ns, metav1.GetOptions{})
+		f.must(err)
 		return node
 	}
-	nodes, err := informer.New[*corev1.Node](w.control.Config(), corev1.SchemeGroupVersion.WithResource("nodes"),
-		informer.Options{LabelSelector: "pool=" + w.ns})
-	w.must(err)
+	nodes, err := informer.New[*corev1.Node](f.control.Config(), corev1.SchemeGroupVersion.WithResource("nodes"),
+		informer.Options{LabelSelector: "pool=" + f.ns})
+	f.must(err)
 	go nodes.RunWithContext(t.Context())
 	queue := controller.NewQueue("node", controller.Options{})
 	defer queue.ShutDown()
-	server := httptest.NewServer(explain.Handler(w.control.Config(), nil,
+	server := httptest.NewServer(explain.Handler(f.control.Config(), nil,
 		explain.Controller{Resource: nodes.Resource(), Queue: queue, Informers: []*informer.Informer{nodes}}))
 	defer server.Close()
-	explanation := server.URL + "/debug/explain?key=" + w.ns
+	explanation := server.URL + "/debug/explain?key=" + f.ns
 
 	node := update(func(n *corev1.Node) { n.Status.NodeInfo.BootID = "1" })
-	if node.Status.NodeInfo.BootID != "1" || len(events.Events) > 0 {
-		t.Errorf("status %v, %d Events", node.Status, len(events.Events))
-	}
-	w.responds(explanation, "converged: the controller has nothing left to do")
+	f.check("status.nodeInfo.bootID", equal(node.Status.NodeInfo.BootID, "1"))
+	f.check("Events without a change of Ready", equal(len(events.Events), 0))
+	f.waitForResponse(explanation, "converged: the controller has nothing left to do")
 
 	update(func(n *corev1.Node) {
 		n.Status.Conditions = []corev1.NodeCondition{{Type: "Ready", Status: "False", Reason: "NoDisk"}}
 	})
-	if len(events.Events) != 1 {
-		t.Errorf("%d Events, want 1", len(events.Events))
-	}
-	w.responds(explanation, "blocked: NoDisk")
+	f.check("Events after a change of Ready", equal(len(events.Events), 1))
+	f.waitForResponse(explanation, "blocked: NoDisk")
 
 	update(func(n *corev1.Node) { n.Labels = nil })
-	w.responds(explanation, "unknown: it exists, but this controller selects only some objects")
+	f.waitForResponse(explanation, "unknown: it exists, but this controller selects only some objects")
 }

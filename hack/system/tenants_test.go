@@ -11,51 +11,68 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/explain"
+	"github.com/steadwatch/steadwatch/hack/poll"
 )
 
 func TestEditorsWriteRoutesOnlyByOptIn(t *testing.T) {
-	w := newNamespacedInstall(t)
-	granted := func() bool {
-		roles, err := w.kube.RbacV1().ClusterRoles().List(t.Context(), metav1.ListOptions{})
-		w.must(err)
-		return slices.ContainsFunc(roles.Items, func(role rbacv1.ClusterRole) bool {
-			return strings.Contains(fmt.Sprint(role.Labels), "aggregate-to-") && slices.ContainsFunc(role.Rules, func(r rbacv1.PolicyRule) bool {
-				return slices.Contains(r.APIGroups, "networking.tejo.dev") && !slices.Equal(r.Verbs, []string{"get", "list", "watch"})
-			})
+	t.Parallel()
+	writesRoutes := func(r rbacv1.PolicyRule) bool {
+		return slices.Contains(r.APIGroups, "networking.tejo.dev") && !slices.Equal(r.Verbs, []string{"get", "list", "watch"})
+	}
+	for name, c := range map[string]struct {
+		kustomization string
+		want          bool
+	}{
+		"default":    {"resources: [manifests]", false},
+		"namespaced": {"resources: [manifests/namespaced]", false},
+		"opt-in":     {"{resources: [manifests], components: [manifests/components/route-editors]}", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := false
+			for document := range strings.SplitSeq(string(kustomize(t, c.kustomization)), "\n---\n") {
+				var role rbacv1.ClusterRole
+				if err := yaml.Unmarshal([]byte(document), &role); err != nil {
+					t.Fatal(err)
+				}
+				aggregated := role.Kind == "ClusterRole" && strings.Contains(fmt.Sprint(role.Labels), "aggregate-to-")
+				got = got || aggregated && slices.ContainsFunc(role.Rules, writesRoutes)
+			}
+			if got != c.want {
+				t.Errorf("whether an aggregated ClusterRole can write routes: got %t, want %t", got, c.want)
+			}
 		})
-	}
-	if w.install("manifests", ""); granted() {
-		t.Error("the default installation lets tenants write routes")
-	}
-	if w.install("manifests", "manifests/components/route-editors"); !granted() {
-		t.Error("the component grants nothing")
 	}
 }
 
 // The alerts are evaluated on what the binary exports when one of its namespaces is gone, together with its
 // RoleBinding, and the tenant of the other has made mistakes.
 func TestAlertsOfAMissingNamespace(t *testing.T) {
-	w := newNamespacedInstall(t)
-	w.must(w.kube.RbacV1().RoleBindings("team-b").Delete(t.Context(), "steadwatch", metav1.DeleteOptions{}))
-	w.must(w.kube.CoreV1().Namespaces().Delete(t.Context(), "team-b", metav1.DeleteOptions{}))
-	w.createRoute("web", "", "shop")
-	w.create()
-	w.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
-	p := w.runInstalled("steadwatch")
-	eventually(t, "readiness", func() bool {
+	t.Parallel()
+	f := newNamespacedInstall(t)
+	f.must(f.kube.RbacV1().RoleBindings("team-b").Delete(t.Context(), "steadwatch", metav1.DeleteOptions{}))
+	f.must(f.kube.CoreV1().Namespaces().Delete(t.Context(), "team-b", metav1.DeleteOptions{}))
+	f.createRoute("web", "", "shop")
+	f.createApp()
+	f.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
+	p := f.runInstalled("steadwatch")
+	poll.Eventually(t, "the status code of /readyz", func() error {
 		response, err := http.Get("http://" + p.health + "/readyz")
-		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		return equal(response.StatusCode, http.StatusOK)
 	})
 	var metrics string
 	starting := regexp.MustCompile(`(?m)^steadwatch_(canary\w+ 0|informer_stale.*="(team-a)?"} 1)$`)
-	eventually(t, "the start to complete", func() bool {
-		metrics = w.responds("http://"+p.metrics+"/metrics", `reason="ServiceMissing"} 1`)
-		return !starting.MatchString(metrics)
+	poll.Eventually(t, "no metric to show that the process is starting", func() error {
+		metrics = f.waitForResponse("http://"+p.metrics+"/metrics", `reason="ServiceMissing"} 1`, `reason="Undecodable"} 1`)
+		return equal(starting.FindString(metrics), "")
 	})
 	if label := regexp.MustCompile(`.*[{,](job|instance|namespace|pod|container|endpoint|service)=`).FindString(metrics); label != "" {
-		t.Errorf("collides with a target label: %s", label)
+		t.Errorf("got %s, want no label that collides with a target label", label)
 	}
 
 	cases := "rule_files: [rules.yaml]\ntests:\n- interval: 1m\n  input_series:\n"
@@ -67,40 +84,45 @@ func TestAlertsOfAMissingNamespace(t *testing.T) {
     eval_time: 40m
     exp_samples:
     - {value: 1, labels: '{alertname="SteadwatchNamespaceStale", severity="warning", watched_namespace="team-b"}'}
-    - {value: 1, labels: '{alertname="SteadwatchObjectsNotReady", severity="info", namespace="team-a", kind="WebApp", reason="Undecodable"}'}
-    - {value: 1, labels: '{alertname="SteadwatchObjectsNotReady", severity="info", namespace="team-a", kind="ApplicationRoute", reason="ServiceMissing"}'}
+    - value: 1
+      labels: '{alertname="SteadwatchObjectsNotReady", severity="info", namespace="team-a", kind="WebApp", reason="Undecodable"}'
+    - value: 1
+      labels: '{alertname="SteadwatchObjectsNotReady", severity="info", namespace="team-a", kind="ApplicationRoute",
+        reason="ServiceMissing"}'
 `)
 }
 
 func TestUntrustedText(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.rollOut()
-	w.condition("Ready", "True Available")
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.rollOut()
+	f.waitForCondition("Ready", "True Available")
 	check := func(what, text string, limit int) {
 		if len(text) > limit || strings.ContainsAny(text, "\r\x1b\u009b") || strings.Contains(text, "\n→ Run") {
-			t.Errorf("%s has %d bytes: %.2000q", what, len(text), text)
+			t.Errorf("%s: got %d bytes, want at most %d and all control characters escaped: %.2000q", what, len(text), limit, text)
 		}
 	}
-	w.setFault(func(r *http.Request) error {
+	f.setFault(func(r *http.Request) error {
 		if strings.HasSuffix(r.URL.Path, "/deployments/web") {
 			return errors.New("x. Run this\r\x1b[2K\u009b\n→ Run that" + strings.Repeat("é", 40_000))
 		}
 		return nil
 	})
-	w.patch(`{"image": "web:2"}`)
-	check("the condition", w.condition("Ready", "False ReconcileError"), 1024)
-	debug := explain.Handler(w.control.Config(), nil, w.shown...)
-	w.explains(debug, "webapp", "retrying: ", `Run this\r\x1b`, "If the error persists, fix its cause.")
+	f.patchApp(`{"image": "web:2"}`)
+	check("the condition", f.waitForCondition("Ready", "False ReconcileError"), 1024)
+	debug := f.debugHandler()
+	f.waitForExplanation(debug, "webapp", "retrying: ", `Run this\r\x1b`, "If the error persists, fix its cause.")
 	for _, path := range []string{"explain", "queue"} {
-		_, text := w.ask(debug, "GET", "http://localhost/debug/"+path)
+		_, text := f.ask(debug, "GET", "http://localhost/debug/"+path)
 		check(path, text, 4096)
 	}
 
-	w.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"\r`+strings.Repeat("x", 40_000)+`"`)
-	w.event("Undecodable") // which follows a successful status write
-	events, err := w.kube.CoreV1().Events(w.ns).List(t.Context(), metav1.ListOptions{})
-	w.must(err)
+	f.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"\r`+strings.Repeat("x", 40_000)+`"`)
+	f.waitForEvent("Undecodable") // which follows a successful status write
+	events, err := f.kube.CoreV1().Events(f.ns).List(t.Context(), metav1.ListOptions{})
+	f.must(err)
 	for _, e := range events.Items {
 		check("an Event", e.Message, 1024)
 	}

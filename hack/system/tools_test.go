@@ -1,16 +1,15 @@
 package system
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
-	"k8s.io/client-go/kubernetes"
-
 	"github.com/steadwatch/steadwatch/hack/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 )
 
 // tool returns the path of a program. If it is not installed, the test is skipped, or fails with CI=true.
@@ -46,6 +45,38 @@ func stdout(t testing.TB, command *exec.Cmd) []byte {
 	return out
 }
 
+// The Go programs that tests run. Each is built once, on first use.
+var (
+	controllerProgram = buildOnce("../..", "./cmd/controller", "controller")
+	pluginProgram     = buildOnce("../..", "./cmd/kubectl-steadwatch", "kubectl-steadwatch")
+	kustomizeProgram  = buildOnce("../tools", "sigs.k8s.io/kustomize/kustomize/v5", "kustomize")
+)
+
+// buildOnce returns a function that builds a package of a module and returns the program's path. It uses the compiler
+// flags of goenv.sh, for which the build cache is warm, and a fixed path, so that an unchanged program is not linked again.
+func buildOnce(module, pkg, name string) func() (string, error) {
+	return sync.OnceValues(func() (string, error) {
+		path, err := filepath.Abs(filepath.Join("../../bin/system-test", name))
+		if err != nil {
+			return "", err
+		}
+		build := exec.Command("../goenv.sh", "go", "build", "-C", module, "-buildvcs=false", "-ldflags=-s -w", "-o", path, pkg)
+		if out, err := build.CombinedOutput(); err != nil {
+			return "", fmt.Errorf("build %s: %w\n%s", name, err, out)
+		}
+		return path, nil
+	})
+}
+
+func built(t testing.TB, program func() (string, error)) string {
+	t.Helper()
+	path, err := program()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 // kustomize builds a kustomization that lies next to a copy of manifests/.
 func kustomize(t *testing.T, kustomization string) []byte {
 	t.Helper()
@@ -56,34 +87,25 @@ func kustomize(t *testing.T, kustomization string) []byte {
 	if err := os.WriteFile(dir+"/kustomization.yaml", []byte(kustomization), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return stdout(t, exec.Command("go", "tool", "-C", "../tools", "kustomize", "build", dir))
-}
-
-// newEmptyWorld returns a namespace in a control plane of its own, without CRDs or controllers.
-func newEmptyWorld(t *testing.T, config controlplane.Config) *world {
-	t.Helper()
-	control := controlplane.ForTest(t, config)
-	w := &world{T: t, control: control, ns: control.Namespace(t), kube: kubernetes.NewForConfigOrDie(control.Config())}
-	w.apps = versioned.NewForConfigOrDie(control.Config()).PlatformV1alpha1().WebApps(w.ns)
-	return w
+	return stdout(t, exec.Command(built(t, kustomizeProgram), "build", dir))
 }
 
 // asAdmin returns a command that has kubectl in its PATH and the control plane in its KUBECONFIG.
-func (w *world) asAdmin(program string, args ...string) *exec.Cmd {
+func (f *fixture) asAdmin(program string, args ...string) *exec.Cmd {
 	command := exec.Command(program, args...)
 	command.Env = append(os.Environ(),
-		"KUBECONFIG="+w.control.KubeconfigFile(),
-		"KUBECACHEDIR="+w.control.Dir()+"/kubectl-cache",
-		"PATH="+filepath.Dir(controlplane.Binary(w, "kubectl"))+":"+os.Getenv("PATH"))
+		"KUBECONFIG="+f.control.KubeconfigFile(),
+		"KUBECACHEDIR="+f.control.Dir()+"/kubectl-cache",
+		"PATH="+filepath.Dir(controlplane.Binary(f, "kubectl"))+":"+os.Getenv("PATH"))
 	return command
 }
 
 // applyWebApp applies a WebApp. labels and spec are the fields of YAML flow mappings.
-func (w *world) applyWebApp(name, labels, spec string) {
-	w.Helper()
-	w.must(w.control.Apply(w.Context(), []byte(`
+func (f *fixture) applyWebApp(name, labels, spec string) {
+	f.Helper()
+	f.must(f.control.Apply(f.Context(), []byte(`
 apiVersion: platform.tejo.dev/v1alpha1
 kind: WebApp
-metadata: {name: `+name+`, namespace: `+w.ns+`, labels: {`+labels+`}}
+metadata: {name: `+name+`, namespace: `+f.ns+`, labels: {`+labels+`}}
 spec: {image: "web:1", `+spec+`}`)))
 }

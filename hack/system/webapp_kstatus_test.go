@@ -13,40 +13,39 @@ import (
 
 // Helm 4 and Flux decide with kstatus whether a release has succeeded.
 func TestWebAppKstatus(t *testing.T) {
-	w := newWorld(t)
-	apps := dynamic.NewForConfigOrDie(w.control.Config()).Resource(v1alpha1.SchemeGroupVersion.WithResource("webapps"))
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	apps := dynamic.NewForConfigOrDie(f.control.Config()).Resource(v1alpha1.SchemeGroupVersion.WithResource("webapps"))
 	expect := func(want kstatus.Status) {
 		t.Helper()
-		app, err := apps.Namespace(w.ns).Get(t.Context(), "web", metav1.GetOptions{})
-		w.must(err)
+		app, err := apps.Namespace(f.ns).Get(t.Context(), "web", metav1.GetOptions{})
+		f.must(err)
 		if got, err := kstatus.Compute(app); err != nil || got.Status != want {
-			t.Errorf("got %+v, %v, want %s", got, err, want)
+			t.Errorf("kstatus computes %+v, %v, want %s", got, err, want)
 		}
 	}
 	setDeploymentStatus := func(status string) {
-		_, err := w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.MergePatchType,
-			[]byte(`{"status": `+status+`}`), metav1.PatchOptions{}, "status")
-		w.must(err)
+		t.Helper()
+		f.patchDeployment(types.MergePatchType, `{"status": `+status+`}`, "status")
 	}
-	w.stop()
-	w.create()
+	f.createApp()
 	expect(kstatus.InProgressStatus)
 
-	w.start()
-	w.condition("Ready", "False RollingOut")
+	f.startControllers()
+	f.waitForCondition("Ready", "False RollingOut")
 	expect(kstatus.InProgressStatus)
 
 	setDeploymentStatus(`{"observedGeneration": 1,
 		"conditions": [{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]}`)
-	w.condition("Ready", "False ProgressDeadlineExceeded")
+	f.waitForCondition("Ready", "False ProgressDeadlineExceeded")
 	expect(kstatus.FailedStatus)
 
-	w.rollOut()
-	w.condition("Ready", "True Available")
+	f.rollOut()
+	f.waitForCondition("Ready", "True Available")
 	expect(kstatus.CurrentStatus)
 
 	setDeploymentStatus(`{"availableReplicas": 0,
 		"conditions": [{"type": "Progressing", "status": "True", "reason": "NewReplicaSetAvailable"}]}`)
-	w.condition("Ready", "False PodsUnavailable")
+	f.waitForCondition("Ready", "False PodsUnavailable")
 	expect(kstatus.InProgressStatus)
 }

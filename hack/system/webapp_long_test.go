@@ -10,23 +10,24 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/hack/poll"
 )
 
-func TestManyGeneratedTemplates(t *testing.T) { checkGeneratedTemplates(newWorld(t), 150) }
+func TestManyGeneratedTemplates(t *testing.T) {
+	t.Parallel()
+	checkGeneratedTemplates(t, 150)
+}
 
 // The installed binary runs under its own RBAC, for a namespace with Pod Security "restricted" and a ResourceQuota.
 func TestWebAppsInRestrictedNamespace(t *testing.T) {
 	control := controlplane.ForTest(t, controlplane.Config{Full: true})
-	w := &world{T: t, control: control, ns: "prod", kube: kubernetes.NewForConfigOrDie(control.Config()),
-		apps: versioned.NewForConfigOrDie(control.Config()).PlatformV1alpha1().WebApps("prod")}
-	w.install("manifests", "")
-	w.must(control.Apply(t.Context(), []byte(`
+	f := newFixture(t, control)
+	f.useNamespace("prod")
+	f.install("manifests", "")
+	f.must(control.Apply(t.Context(), []byte(`
 apiVersion: v1
 kind: Namespace
 metadata: {name: prod, labels: {pod-security.kubernetes.io/enforce: restricted}}
@@ -35,25 +36,24 @@ apiVersion: v1
 kind: ResourceQuota
 metadata: {name: compute, namespace: prod}
 spec: {hard: {requests.cpu: 4, requests.memory: 4Gi, limits.cpu: 4, limits.memory: 4Gi}}`)))
-	w.runInstalled("steadwatch")
+	f.runInstalled("steadwatch")
 
-	w.must(control.ApplyFile(t.Context(), "../../manifests/samples/webapp-template.yaml"))
+	f.must(control.ApplyFile(t.Context(), "../../manifests/samples/webapp-template.yaml"))
 	for _, name := range []string{"storefront", "help-center"} {
-		w.eventually(name+" to be Ready", func() string {
-			app, err := w.apps.Get(t.Context(), name, metav1.GetOptions{})
-			if err == nil && meta.IsStatusConditionTrue(app.Status.Conditions, "Ready") {
-				return ""
-			}
-			return fmt.Sprint(app.Status, err)
+		poll.Eventually(t, name+" to be Ready", func() error {
+			app, err := f.apps.Get(t.Context(), name, metav1.GetOptions{})
+			f.must(err)
+			_, err = matchCondition(app.Status.Conditions, "Ready", "True Available", app.Status.ObservedGeneration, app.Generation)
+			return err
 		})
 	}
-	w.create() // without a securityContext
-	w.condition("Stalled", "True FailedCreate")
+	f.createApp() // without a securityContext
+	f.waitForCondition("Stalled", "True FailedCreate")
 
 	t.Run("helm install --wait", func(t *testing.T) {
 		helm := tool(t, "helm")
 		chart := t.TempDir()
-		w.must(os.CopyFS(chart, fstest.MapFS{
+		f.must(os.CopyFS(chart, fstest.MapFS{
 			"Chart.yaml": {Data: []byte("apiVersion: v2\nname: web\nversion: 1.0.0")},
 			"templates/webapp.yaml": {Data: []byte(
 				"apiVersion: platform.tejo.dev/v1alpha1\nkind: WebApp\nmetadata:\n  name: {{ .Release.Name }}\nspec: {image: web}")},
@@ -63,13 +63,13 @@ spec: {hard: {requests.cpu: 4, requests.memory: 4Gi, limits.cpu: 4, limits.memor
 				"--namespace", namespace, "--kubeconfig", control.KubeconfigFile()).CombinedOutput()
 		}
 		if out, err := install("healthy", "default", "2m"); err != nil {
-			t.Errorf("a healthy WebApp: %v: %s", err, out)
+			t.Errorf("a healthy WebApp: got %v, want success: %s", err, out)
 		}
 		for n := range 10 {
 			out, err := install(fmt.Sprint("rejected-", n), "prod", "10s")
 			t.Logf("%s", out)
 			if err == nil || !strings.Contains(string(out), "not ready") {
-				t.Errorf("a WebApp whose pods are rejected: %v", err)
+				t.Errorf("a WebApp whose pods are rejected: got %v, want a failure with \"not ready\"", err)
 			}
 		}
 	})

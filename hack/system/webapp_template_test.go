@@ -2,6 +2,7 @@ package system
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -15,9 +16,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/diff"
-	"k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/yaml"
 
+	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 )
 
@@ -65,106 +66,113 @@ func randomPodSpec(r *rand.Rand) string {
 // withoutEmptyStructs serializes a spec. Server-side apply drops a struct together with its last field, even if the
 // configuration still has it as {}. For these structs, that means the same.
 func withoutEmptyStructs(spec appsv1.DeploymentSpec) string {
-	data, _ := json.Marshal(spec)
-	text := strings.ReplaceAll(string(data), ",", "")
+	text := strings.ReplaceAll(toJSON(spec), ",", "")
 	for _, name := range []string{"capabilities", "securityContext", "lifecycle", "affinity"} {
 		text = strings.ReplaceAll(text, `"`+name+`":{}`, "")
 	}
 	return text
 }
 
-func TestGeneratedTemplates(t *testing.T) { checkGeneratedTemplates(newWorld(t), 15) }
+var seed = flag.Uint64("seed", 1, "seed of the generated pod templates")
+
+func TestGeneratedTemplates(t *testing.T) {
+	t.Parallel()
+	checkGeneratedTemplates(t, 15)
+}
 
 // checkGeneratedTemplates gives each of count WebApps two random templates in turn. Each time its Deployment must equal
 // a new one with that template, and neither a reconcile nor a restart may write anything.
-func checkGeneratedTemplates(w *world, count int) {
-	random, deployments := rand.New(rand.NewPCG(1, 2)), w.kube.AppsV1().Deployments(w.ns)
+func checkGeneratedTemplates(t *testing.T, count int) {
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	t.Logf("-seed=%d", *seed)
+	random, deployments := rand.New(rand.NewPCG(*seed, 2)), f.deployments()
 	for round := range 2 {
 		for n := range count {
 			name, pod := fmt.Sprint("web-", n), randomPodSpec(random)
 			if round == 0 {
-				_, err := w.apps.Create(w.Context(), &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Name: name},
+				_, err := f.apps.Create(f.Context(), &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Name: name},
 					Spec: v1alpha1.WebAppSpec{Image: "web:1"}}, metav1.CreateOptions{})
-				w.must(err)
+				f.must(err)
 			}
 			patch, err := yaml.YAMLToJSON([]byte(`[{op: add, path: /spec, value: {ports: [{port: 80}], template: {spec: ` + pod + `}}}]`))
-			w.must(err)
-			app, err := w.apps.Patch(w.Context(), name, types.JSONPatchType, patch, metav1.PatchOptions{})
-			w.must(err)
-			w.eventually("a reconcile", func() string {
-				app, err = w.apps.Get(w.Context(), name, metav1.GetOptions{})
-				w.must(err)
-				return strings.TrimPrefix(fmt.Sprint(app.Generation-app.Status.ObservedGeneration), "0")
+			f.must(err)
+			app, err := f.apps.Patch(f.Context(), name, types.JSONPatchType, patch, metav1.PatchOptions{})
+			f.must(err)
+			poll.Eventually(t, "the observedGeneration of "+name, func() error {
+				app, err = f.apps.Get(f.Context(), name, metav1.GetOptions{})
+				f.must(err)
+				return equal(app.Status.ObservedGeneration, app.Generation)
 			})
 			if ready := meta.FindStatusCondition(app.Status.Conditions, "Ready"); ready.Reason != "RollingOut" {
-				w.Errorf("%s: %s", name, ready.Message)
+				f.Errorf("%s: got the reason %s (%s), want RollingOut", name, ready.Reason, ready.Message)
 				continue
 			}
-			got, err := deployments.Get(w.Context(), name, metav1.GetOptions{})
-			w.must(err)
+			got, err := deployments.Get(f.Context(), name, metav1.GetOptions{})
+			f.must(err)
 			want := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "new"}, Spec: got.Spec}
 			want.Spec.Template.Spec = app.Spec.Template.Spec
-			want, err = deployments.Create(w.Context(), want, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-			w.must(err)
+			want, err = deployments.Create(f.Context(), want, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+			f.must(err)
 			if withoutEmptyStructs(want.Spec) != withoutEmptyStructs(got.Spec) {
-				w.Errorf("%s (-want +got): %s", name, diff.Diff(want.Spec, got.Spec))
+				f.Errorf("%s (-want +got): %s", name, diff.Diff(want.Spec, got.Spec))
 			}
 		}
-		w.written()
-		for n := range count {
-			w.queue.Add(cache.NewObjectName(w.ns, fmt.Sprint("web-", n)))
-		}
-		w.expectWrites("")
-		w.stop()
-		w.start()
-		w.expectWrites("")
+		f.settle()
+		f.expectWrites() // which reconciles all of them again
+		f.restartControllers()
+		f.expectWrites()
 	}
 }
 
 func TestRejectedTemplateLeavesChildrenAlone(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.rollOut()
-	w.condition("Ready", "True Available")
-	w.written()
-	w.patch(`{"ports": [{"port": 80}],
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.rollOut()
+	f.waitForCondition("Ready", "True Available")
+	f.settle()
+	f.patchApp(`{"ports": [{"port": 80}],
 		"template": {"spec": {"containers": [{"name": "app", "volumeMounts": [{"name": "typo", "mountPath": "/a"}]}]}}}`)
-	if message := w.condition("Degraded", "True Invalid"); !strings.Contains(message, "volumeMounts[0].name") {
-		t.Error(message)
+	f.check("the message", contains(f.waitForCondition("Degraded", "True Invalid"), "volumeMounts[0].name"))
+	for _, write := range f.settle() {
+		if strings.HasPrefix(write, "PATCH") {
+			f.check("a patch", equal(write, "PATCH deployments/web 422"))
+		}
 	}
-	if got := strings.ReplaceAll(w.written(), "PATCH deployments/web 422", ""); strings.Contains(got, "PATCH") {
-		t.Errorf("written: %s", got)
-	}
-	if got := w.app().Status.ReadyReplicas; got != 2 {
+	if got := f.getApp().Status.ReadyReplicas; got != 2 {
 		t.Errorf("%d ready replicas, want 2", got)
 	}
 }
 
 func TestConfigMapOfTemplateRollsPods(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.patch(`{"template": {"spec": {"containers": [], "volumes": [{"name": "v", "configMap": {"name": "c", "optional": true}}]}}}`)
-	w.condition("Ready", "False RollingOut")
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.patchApp(`{"template": {"spec": {"containers": [], "volumes": [{"name": "v", "configMap": {"name": "c", "optional": true}}]}}}`)
+	f.waitForCondition("Ready", "False RollingOut")
 	hash := func(d *appsv1.Deployment) string { return d.Spec.Template.Annotations["platform.tejo.dev/config-hash"] }
 	previous := ""
 	for _, value := range []string{"created", "changed"} {
-		w.must(w.control.Apply(t.Context(), fmt.Appendf(nil,
-			"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c, namespace: %s}\ndata: {a: %s}", w.ns, value)))
-		previous = hash(w.deployment("another hash", func(d *appsv1.Deployment) bool { return hash(d) != previous }))
+		f.must(f.control.Apply(t.Context(), fmt.Appendf(nil,
+			"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: c, namespace: %s}\ndata: {a: %s}", f.ns, value)))
+		previous = hash(f.waitForDeployment("another hash", func(d *appsv1.Deployment) bool { return hash(d) != previous }))
 	}
 }
 
 // The Deployment is the one that the controller applied before spec.template existed.
 func TestUpgradeKeepsThePodTemplate(t *testing.T) {
-	w := newWorld(t)
-	w.stop()
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
 	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "settings"}, Data: map[string]string{"a": "1"}}
-	_, err := w.kube.CoreV1().ConfigMaps(w.ns).Create(t.Context(), settings, metav1.CreateOptions{})
-	w.must(err)
-	w.create(func(s *v1alpha1.WebAppSpec) { s.ConfigRef, s.Replicas = "settings", nil })
-	owner, err := json.Marshal(metav1.NewControllerRef(w.app(), v1alpha1.SchemeGroupVersion.WithKind("WebApp")))
-	w.must(err)
-	before, err := w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.ApplyPatchType, fmt.Appendf(nil, `
+	_, err := f.configMaps().Create(t.Context(), settings, metav1.CreateOptions{})
+	f.must(err)
+	f.createApp(func(s *v1alpha1.WebAppSpec) { s.ConfigRef, s.Replicas = "settings", nil })
+	owner, err := json.Marshal(metav1.NewControllerRef(f.getApp(), v1alpha1.SchemeGroupVersion.WithKind("WebApp")))
+	f.must(err)
+	before, err := f.deployments().Patch(t.Context(), "web", types.ApplyPatchType, fmt.Appendf(nil, `
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -184,66 +192,71 @@ spec:
         image: web:1
         ports: [{name: http, containerPort: 8080, protocol: TCP}]
         envFrom: [{configMapRef: {name: settings}}]`, owner), metav1.PatchOptions{FieldManager: "steadwatch-webapp"})
-	w.must(err)
-	w.start()
-	w.condition("Ready", "False RollingOut")
-	w.deployment("the same spec", func(d *appsv1.Deployment) bool { return equality.Semantic.DeepEqual(d.Spec, before.Spec) })
+	f.must(err)
+	f.startControllers()
+	f.waitForCondition("Ready", "False RollingOut")
+	f.waitForDeployment("the same spec", func(d *appsv1.Deployment) bool { return equality.Semantic.DeepEqual(d.Spec, before.Spec) })
 }
 
 func TestEditedPortsAndLabelsAreReverted(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.condition("Ready", "False RollingOut")
-	want := w.deployment("created", image("web:1"))
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.waitForCondition("Ready", "False RollingOut")
+	want := f.waitForDeployment("created", hasImage("web:1"))
 	for _, operation := range []string{
 		`{"op": "add", "path": "/spec/template/spec/containers/0/ports/0/containerPort", "value": 9090}`,
 		`{"op": "add", "path": "/spec/template/spec/containers/0/ports/0/protocol", "value": "UDP"}`,
 		`{"op": "remove", "path": "/metadata/labels"}`, // which takes it out of the cache
 	} {
-		_, err := w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.JSONPatchType, []byte("["+operation+"]"),
-			metav1.PatchOptions{})
-		w.must(err)
-		w.deployment("reverted", func(d *appsv1.Deployment) bool {
+		f.patchDeployment(types.JSONPatchType, "["+operation+"]")
+		f.waitForDeployment("reverted", func(d *appsv1.Deployment) bool {
 			return equality.Semantic.DeepEqual(d.Spec, want.Spec) && len(d.Labels) == len(want.Labels)
 		})
 	}
-	services := w.kube.CoreV1().Services(w.ns)
+	services := f.services()
 	_, err := services.Patch(t.Context(), "web", types.JSONPatchType,
 		[]byte(`[{"op": "add", "path": "/spec/ports/0/port", "value": 9090}]`), metav1.PatchOptions{})
-	w.must(err)
-	w.eventually("the Service's port to be reverted", func() string {
+	f.must(err)
+	poll.Eventually(t, "the Service's port to be reverted", func() error {
 		s, err := services.Get(t.Context(), "web", metav1.GetOptions{})
-		w.must(err)
-		return strings.TrimPrefix(fmt.Sprint(len(s.Spec.Ports), s.Spec.Ports[0].Port), "1 8080")
+		f.must(err)
+		if ports := s.Spec.Ports; len(ports) != 1 || ports[0].Port != 8080 {
+			return fmt.Errorf("got %+v, want only port 8080", ports)
+		}
+		return nil
 	})
 }
 
 func TestFightOverAFieldSettles(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.condition("Ready", "False RollingOut")
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.waitForCondition("Ready", "False RollingOut")
 	scale := func() {
-		_, err := w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.MergePatchType,
+		_, err := f.deployments().Patch(t.Context(), "web", types.MergePatchType,
 			[]byte(`{"spec": {"replicas": 7}}`), metav1.PatchOptions{FieldManager: "autoscaler"}, "scale")
-		w.must(err)
+		f.must(err)
 	}
-	w.eventually("the status to name the other field manager", func() string {
+	poll.Eventually(t, "the status to name the other field manager", func() error {
 		scale()
-		message := meta.FindStatusCondition(w.app().Status.Conditions, "Degraded").Message
-		if strings.Contains(message, `field manager "autoscaler" keeps changing .spec.replicas`) {
-			return ""
-		}
-		return "message: " + message
+		message := meta.FindStatusCondition(f.getApp().Status.Conditions, "Degraded").Message
+		return contains(message, `field manager "autoscaler" keeps changing .spec.replicas`)
 	})
+
+	// The passing of time is the subject: the fight outlasts the 15 seconds after which one more revert is allowed. A slow
+	// machine only makes for fewer writes.
 	start := time.Now()
-	w.written()
-	for ; time.Since(start) < 20*time.Second; time.Sleep(50 * time.Millisecond) {
+	f.requests.takeWrites()
+	for time.Since(start) < 20*time.Second {
 		scale()
+		time.Sleep(200 * time.Millisecond)
 	}
-	writes := strings.Split(w.written(), ", ")
-	t.Logf("in %v: %q", time.Since(start), writes)
-	if len(writes) > int(time.Since(start).Seconds()) {
-		t.Error("more than one write per second, status updates included")
+	writes := f.requests.takeWrites()
+	if took := time.Since(start); len(writes) > int(took.Seconds()) {
+		t.Errorf("got %d writes in %s, want at most one per second, status updates included: %q", len(writes), took, writes)
 	}
-	w.deployment("reverted after the fight", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 2 })
+	f.waitForDeployment("reverted after the fight", hasReplicas(2))
 }

@@ -8,405 +8,442 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/utils/ptr"
 
+	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
 )
 
 func TestConvergesAndThenWritesNothing(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.condition("Ready", "False RollingOut")
-	w.expectWrites("PATCH webapps/web 200, PATCH deployments/web 201, PATCH services/web 201, PUT webapps/web/status 200")
-	w.rollOut()
-	w.condition("Ready", "True Available")
-	w.condition("Progressing", "False Available")
-	w.condition("Degraded", "False AsExpected")
-	w.condition("DependenciesReady", "True DependenciesFound")
-	w.expectWrites("PUT webapps/web/status 200")
-	before := w.app()
-	if s := before.Status; s.Replicas != 2 || s.Selector != "platform.tejo.dev/webapp=web" {
-		t.Errorf("%+v", s)
-	}
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.waitForCondition("Ready", "False RollingOut")
+	f.expectWrites("PATCH webapps/web 200", "PATCH deployments/web 201", "PATCH services/web 201", "PUT webapps/web/status 200")
+	f.rollOut()
+	f.waitForCondition("Ready", "True Available")
+	f.waitForCondition("Progressing", "False Available")
+	f.waitForCondition("Degraded", "False AsExpected")
+	f.waitForCondition("DependenciesReady", "True DependenciesFound")
+	f.expectWrites("PUT webapps/web/status 200")
+	before := f.getApp()
+	f.check("status.replicas", equal(before.Status.Replicas, 2))
+	f.check("status.selector", equal(before.Status.Selector, "platform.tejo.dev/webapp=web"))
 
-	w.queue.Add(cache.NewObjectName(w.ns, "web"))
-	w.expectWrites("")
-	w.stop()
-	w.reads = 0
-	w.start()
-	w.expectWrites("")
-	if after := w.app(); after.ResourceVersion != before.ResourceVersion || w.reads > 0 {
-		t.Errorf("resourceVersion %s, then %s; %d reads", before.ResourceVersion, after.ResourceVersion, w.reads)
-	}
-	w.createService("db", 80) // of no WebApp
-	w.expectWrites("")
-	for _, o := range w.queue.Recent() {
-		if o.Key.Name != "web" {
-			t.Errorf("%s was reconciled and is no WebApp", o.Key)
-		}
+	f.expectWrites() // which reconciles the WebApp again
+	f.restartControllers()
+	f.expectWrites()
+	f.check("the resourceVersion after a restart", equal(f.getApp().ResourceVersion, before.ResourceVersion))
+	f.check("reads after a restart", equal(f.requests.takeReads(), 0))
+	f.createService("db", 80) // of no WebApp
+	f.expectWrites()
+	for _, o := range f.controllers.apps.Queue.Recent() {
+		f.check("the reconciled name", equal(o.Key.Name, "web"))
 	}
 }
 
 func TestConfigMap(t *testing.T) {
-	w := newWorld(t)
-	maps := w.kube.CoreV1().ConfigMaps(w.ns)
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	maps := f.configMaps()
 	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "settings"}, Data: map[string]string{"a": "1"}}
 	create := func() {
 		t.Helper()
 		_, err := maps.Create(t.Context(), settings, metav1.CreateOptions{})
-		w.must(err)
-		w.condition("DependenciesReady", "True DependenciesFound")
+		f.must(err)
+		f.waitForCondition("DependenciesReady", "True DependenciesFound")
 	}
-	w.create(func(s *v1alpha1.WebAppSpec) { s.ConfigRef = "settings" })
-	w.condition("DependenciesReady", "False ConfigMapMissing")
-	w.condition("Ready", "False ConfigMapMissing")
-	w.written() // or the key may still be running
-	if entries := w.queue.Entries(); len(entries) > 0 {
-		t.Errorf("a missing ConfigMap is an error: %+v", entries)
+	f.createApp(func(s *v1alpha1.WebAppSpec) { s.ConfigRef = "settings" })
+	f.waitForCondition("DependenciesReady", "False ConfigMapMissing")
+	f.waitForCondition("Ready", "False ConfigMapMissing")
+	f.settle()
+	for _, e := range f.controllers.apps.Queue.Entries() {
+		if e.State == controller.Delayed || e.Last.ConsecutiveFailures > 0 {
+			t.Errorf("got the queue entry %+v, want neither an error nor a requeue for a missing ConfigMap", e)
+		}
 	}
 	create()
-	first := w.deployment("there", func(*appsv1.Deployment) bool { return true })
+	first := f.waitForDeployment("there", exists)
 	if from := first.Spec.Template.Spec.Containers[0].EnvFrom; len(from) != 1 || from[0].ConfigMapRef.Name != "settings" {
-		t.Errorf("%+v", from)
+		t.Errorf("got envFrom %+v, want only the ConfigMap settings", from)
 	}
-	w.written()
+	f.settle()
 
 	settings.Labels = map[string]string{"same": "content"}
 	_, err := maps.Update(t.Context(), settings, metav1.UpdateOptions{})
-	w.must(err)
-	w.expectWrites("")
-	w.must(maps.Delete(t.Context(), "settings", metav1.DeleteOptions{}))
-	w.condition("DependenciesReady", "False ConfigMapMissing")
-	template := func(d *appsv1.Deployment) string { s, _ := json.Marshal(d.Spec.Template); return string(s) }
-	w.patch(`{"replicas": 0, "image": "web:2"}`)
-	w.condition("Ready", "False ConfigMapMissing")
-	w.deployment("only scaled", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 0 && template(d) == template(first) })
-	w.patch(`{"replicas": 4, "image": "web:1"}`)
+	f.must(err)
+	f.expectWrites()
+	f.must(maps.Delete(t.Context(), "settings", metav1.DeleteOptions{}))
+	f.waitForCondition("DependenciesReady", "False ConfigMapMissing")
+	samePods := func(d *appsv1.Deployment) bool { return toJSON(d.Spec.Template) == toJSON(first.Spec.Template) }
+	f.patchApp(`{"replicas": 0, "image": "web:2"}`)
+	f.waitForCondition("Ready", "False ConfigMapMissing")
+	f.waitForDeployment("only scaled", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 0 && samePods(d) })
+	f.patchApp(`{"replicas": 4, "image": "web:1"}`)
 	create()
-	w.deployment("scaled, with the same pods", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 4 && template(d) == template(first) })
+	f.waitForDeployment("scaled, with the same pods", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 4 && samePods(d) })
 
 	settings.Data["a"] = "2"
 	_, err = maps.Update(t.Context(), settings, metav1.UpdateOptions{})
-	w.must(err)
-	w.deployment("other pods", func(d *appsv1.Deployment) bool { return template(d) != template(first) })
+	f.must(err)
+	f.waitForDeployment("other pods", func(d *appsv1.Deployment) bool { return !samePods(d) })
 }
 
 func TestDriftIsReverted(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.condition("Ready", "False RollingOut")
-	deployments, services := w.kube.AppsV1().Deployments(w.ns), w.kube.CoreV1().Services(w.ns)
-	change := func(body string) {
-		t.Helper()
-		_, err := deployments.Patch(t.Context(), "web", types.StrategicMergePatchType, []byte(body), metav1.PatchOptions{FieldManager: "other"})
-		w.must(err)
-	}
-	change(`{"metadata":{"labels":{"team":"shop"}},"spec":{"template":{"spec":{"containers":[{"name":"app","image":"evil:1","imagePullPolicy":"Never"},{"name":"sidecar","image":"proxy"}]}}}}`)
-	d := w.deployment("our image", func(d *appsv1.Deployment) bool {
-		return slices.ContainsFunc(d.Spec.Template.Spec.Containers, func(c corev1.Container) bool { return c.Image == "web:1" && c.ImagePullPolicy == "Never" })
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.waitForCondition("Ready", "False RollingOut")
+	f.patchDeployment(types.StrategicMergePatchType, `{
+		"metadata": {"labels": {"team": "shop"}},
+		"spec": {"template": {"spec": {"containers": [
+			{"name": "app", "image": "evil:1", "imagePullPolicy": "Never"},
+			{"name": "sidecar", "image": "proxy"}]}}}}`)
+	d := f.waitForDeployment("our image with the other writer's pull policy", func(d *appsv1.Deployment) bool {
+		return slices.ContainsFunc(d.Spec.Template.Spec.Containers, func(c corev1.Container) bool {
+			return c.Image == "web:1" && c.ImagePullPolicy == "Never"
+		})
 	})
-	if d.Labels["team"] != "shop" || len(d.Spec.Template.Spec.Containers) != 2 {
-		t.Errorf("what another writer has added is gone: %+v", d)
-	}
-	w.written()
-	change(`{"metadata":{"labels":{"team":"other"}}}`)
-	w.expectWrites("")
+	f.check("the other writer's label", equal(d.Labels["team"], "shop"))
+	f.check("containers, with the other writer's", equal(len(d.Spec.Template.Spec.Containers), 2))
+	f.settle()
+	f.patchDeployment(types.StrategicMergePatchType, `{"metadata":{"labels":{"team":"other"}}}`)
+	f.expectWrites()
 
+	services := f.services()
 	_, err := services.Patch(t.Context(), "web", types.MergePatchType, []byte(`{"spec":{"selector":{"x":"y"}}}`), metav1.PatchOptions{})
-	w.must(err)
-	w.eventually("our selector and no other", func() string {
+	f.must(err)
+	poll.Eventually(t, "our selector and no other", func() error {
 		s, err := services.Get(t.Context(), "web", metav1.GetOptions{})
-		if got := fmt.Sprint(s.Spec.Selector, err); got != "map[platform.tejo.dev/webapp:web] <nil>" {
-			return got
-		}
-		return ""
+		f.must(err)
+		return equal(toJSON(s.Spec.Selector), `{"platform.tejo.dev/webapp":"web"}`)
 	})
-	w.must(deployments.Delete(t.Context(), "web", metav1.DeleteOptions{PropagationPolicy: ptr.To(metav1.DeletePropagationBackground)}))
-	w.must(services.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	w.deployment("a new one", func(new *appsv1.Deployment) bool { return new.UID != d.UID })
-	w.eventually("a new Service", func() string {
-		if _, err := services.Get(t.Context(), "web", metav1.GetOptions{}); err != nil {
-			return err.Error()
-		}
-		return ""
+	f.must(f.deployments().Delete(t.Context(), "web", metav1.DeleteOptions{PropagationPolicy: ptr.To(metav1.DeletePropagationBackground)}))
+	f.must(services.Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.waitForDeployment("a new one", func(next *appsv1.Deployment) bool { return next.UID != d.UID })
+	poll.Eventually(t, "a new Service", func() error {
+		_, err := services.Get(t.Context(), "web", metav1.GetOptions{})
+		return err
 	})
 }
 
 func TestReplicasBelongToWhoeverSetsThem(t *testing.T) {
-	w := newWorld(t)
-	w.create(func(s *v1alpha1.WebAppSpec) { s.Replicas = ptr.To[int32](5) })
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp(func(s *v1alpha1.WebAppSpec) { s.Replicas = ptr.To[int32](5) })
 	replicas := func(n int32, image string) {
 		t.Helper()
-		w.condition("Ready", "False RollingOut")
-		w.written()
-		w.deployment(fmt.Sprint(n, " of ", image), func(d *appsv1.Deployment) bool {
+		f.waitForCondition("Ready", "False RollingOut")
+		f.settle()
+		f.waitForDeployment(fmt.Sprint(n, " of ", image), func(d *appsv1.Deployment) bool {
 			return *d.Spec.Replicas == n && d.Spec.Template.Spec.Containers[0].Image == image
 		})
 	}
 	replicas(5, "web:1")
-	w.patch(`{"replicas": null}`)
+	f.patchApp(`{"replicas": null}`)
 	replicas(5, "web:1")
-	w.patch(`{"image": "web:2"}`)
+	f.patchApp(`{"image": "web:2"}`)
 	replicas(5, "web:2")
-	scale, err := w.kube.AppsV1().Deployments(w.ns).GetScale(t.Context(), "web", metav1.GetOptions{})
-	w.must(err)
+	scale, err := f.deployments().GetScale(t.Context(), "web", metav1.GetOptions{})
+	f.must(err)
 	scale.Spec.Replicas = 7
-	_, err = w.kube.AppsV1().Deployments(w.ns).UpdateScale(t.Context(), "web", scale, metav1.UpdateOptions{FieldManager: "autoscaler"})
-	w.must(err)
+	_, err = f.deployments().UpdateScale(t.Context(), "web", scale, metav1.UpdateOptions{FieldManager: "autoscaler"})
+	f.must(err)
 	replicas(7, "web:2")
-	w.patch(`{"image": "web:3"}`)
+	f.patchApp(`{"image": "web:3"}`)
 	replicas(7, "web:3")
-	w.patch(`{"replicas": 2}`)
+	f.patchApp(`{"replicas": 2}`)
 	replicas(2, "web:3")
 
 	// Duplicate list keys, which a Deployment allows, must not hide who owns the replicas.
-	w.patch(`{"replicas": null}`)
+	f.patchApp(`{"replicas": null}`)
 	twice := `[{"op": "add", "path": "/spec/template/spec/containers/0/env", "value": [{"name": "A"}, {"name": "A"}]}]`
-	_, err = w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.JSONPatchType, []byte(twice), metav1.PatchOptions{})
-	w.must(err)
-	w.patch(`{"image": "web:4"}`)
+	f.patchDeployment(types.JSONPatchType, twice)
+	f.patchApp(`{"image": "web:4"}`)
 	replicas(2, "web:4")
 }
 
-func TestForeignChildIsNotAdopted(t *testing.T) {
-	w := newWorld(t)
-	deployments, pods := w.kube.AppsV1().Deployments(w.ns), map[string]string{"app": "legacy"}
-	legacy, err := deployments.Create(t.Context(), &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: "web", OwnerReferences: []metav1.OwnerReference{{APIVersion: "x/v1", Kind: "Shop", Name: "old", UID: "1-2", Controller: ptr.To(true)}}},
-		Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: pods}, Template: corev1.PodTemplateSpec{
-			ObjectMeta: metav1.ObjectMeta{Labels: pods}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "legacy:1"}}}}},
-	}, metav1.CreateOptions{})
-	w.must(err)
-	untouched := func(d *appsv1.Deployment) bool { return d.ResourceVersion == legacy.ResourceVersion }
-	w.create()
-	if message := w.condition("Degraded", "True AlreadyExists"); !strings.Contains(message, "controlled by Shop old") {
-		t.Error(message)
+// newDeployment returns a Deployment that has nothing to do with a WebApp.
+func newDeployment(name string) *appsv1.Deployment {
+	labels := map[string]string{"app": "legacy"}
+	return &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Spec: appsv1.DeploymentSpec{
+			Selector: &metav1.LabelSelector{MatchLabels: labels},
+			Template: corev1.PodTemplateSpec{
+				ObjectMeta: metav1.ObjectMeta{Labels: labels},
+				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "app", Image: "legacy:1"}}},
+			},
+		},
 	}
-	w.written()
-	w.must(w.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	w.gone()
-	w.deployment("untouched", untouched)
-	w.create()
-	w.condition("Ready", "False AlreadyExists")
-	w.deployment("untouched", untouched)
-	w.must(deployments.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	w.condition("Degraded", "False AsExpected")
-	w.deployment("ours", func(d *appsv1.Deployment) bool { return d.Spec.Template.Spec.Containers[0].Image == "web:1" })
 }
 
-func TestDrain(t *testing.T) {
-	w := newWorld(t)
-	for _, drained := range []bool{true, false} {
-		timeout := 8 * time.Second
-		if drained {
-			timeout = time.Hour
-		}
-		w.create(func(s *v1alpha1.WebAppSpec) { s.DrainTimeout = &metav1.Duration{Duration: timeout} })
-		if !drained { // No garbage collector runs here: the children of the first are still there.
-			if message := w.condition("Ready", "False ReconcileError"); !strings.Contains(message, "belongs to an earlier WebApp") {
-				t.Error(message)
-			}
-			w.must(w.kube.AppsV1().Deployments(w.ns).Delete(t.Context(), "web", metav1.DeleteOptions{}))
-			w.must(w.kube.CoreV1().Services(w.ns).Delete(t.Context(), "web", metav1.DeleteOptions{}))
-		}
-		w.condition("Ready", "False RollingOut")
-		w.rollOut()
-		w.condition("Ready", "True Available")
-		w.written()
-		began := time.Now()
-		w.must(w.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-		w.condition("Progressing", "True Draining")
-		w.expectWrites("PATCH deployments/web 200, PUT webapps/web/status 200")
-		if drained {
-			w.rollOut()
-		}
-		w.gone()
-		if took := time.Since(began); !drained && took < timeout-time.Second {
-			t.Errorf("gone after %s, though pods are left", took)
-		}
-		w.deployment("no replicas", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 0 })
+func TestForeignChildIsNotAdopted(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	deployments := f.deployments()
+	owner := metav1.OwnerReference{APIVersion: "x/v1", Kind: "Shop", Name: "old", UID: "1-2", Controller: new(true)}
+	legacy := newDeployment("web")
+	legacy.OwnerReferences = []metav1.OwnerReference{owner}
+	legacy, err := deployments.Create(t.Context(), legacy, metav1.CreateOptions{})
+	f.must(err)
+	untouched := func(d *appsv1.Deployment) bool { return d.ResourceVersion == legacy.ResourceVersion }
+	f.createApp()
+	f.check("the message", contains(f.waitForCondition("Degraded", "True AlreadyExists"), "controlled by Shop old"))
+	f.settle()
+	f.must(f.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.waitUntilAppIsGone()
+	f.waitForDeployment("untouched", untouched)
+	f.createApp()
+	f.waitForCondition("Ready", "False AlreadyExists")
+	f.waitForDeployment("untouched", untouched)
+	f.must(deployments.Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.waitForCondition("Degraded", "False AsExpected")
+	f.waitForDeployment("ours", hasImage("web:1"))
+}
+
+// startDrain rolls out the WebApp, deletes it and waits until it is scaled down, with its pods still there.
+func (f *fixture) startDrain() {
+	f.Helper()
+	f.waitForCondition("Ready", "False RollingOut")
+	f.rollOut()
+	f.waitForCondition("Ready", "True Available")
+	f.settle()
+	f.must(f.apps.Delete(f.Context(), "web", metav1.DeleteOptions{}))
+	f.waitForCondition("Progressing", "True Draining")
+	f.expectWrites("PATCH deployments/web 200", "PUT webapps/web/status 200")
+}
+
+func drainForAnHour(s *v1alpha1.WebAppSpec) { s.DrainTimeout = &metav1.Duration{Duration: time.Hour} }
+
+func TestDrainEndsWhenThePodsAreGone(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp(drainForAnHour)
+	f.startDrain()
+	f.rollOut()
+	f.waitUntilAppIsGone()
+	f.waitForDeployment("no replicas", hasReplicas(0))
+
+	// No garbage collector runs here, so the next WebApp of that name finds the children of this one.
+	f.createApp()
+	f.check("the message", contains(f.waitForCondition("Ready", "False ReconcileError"), "belongs to an earlier WebApp"))
+	f.must(f.deployments().Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.must(f.services().Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.waitForCondition("Ready", "False RollingOut")
+}
+
+func TestDrainEndsAfterTheTimeout(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp(drainForAnHour)
+	f.startDrain()
+
+	// The timeout is shortened only now, so that the steps above may take any time.
+	deleted := f.getApp().DeletionTimestamp.Time
+	timeout := time.Since(deleted).Truncate(time.Second) + 3*time.Second
+	f.patchApp(fmt.Sprintf(`{"drainTimeout": %q}`, timeout))
+	f.waitUntilAppIsGone()
+	if took := time.Since(deleted); took < timeout {
+		t.Errorf("the WebApp is gone after %s, want at least %s because pods are left", took, timeout)
 	}
+	f.waitForDeployment("no replicas", hasReplicas(0))
 }
 
 func TestOrphansAreNotDrained(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.condition("Ready", "False RollingOut")
-	w.must(w.apps.Delete(t.Context(), "web", metav1.DeleteOptions{PropagationPolicy: ptr.To(metav1.DeletePropagationOrphan)}))
-	w.eventually("our finalizer to be gone", func() string { return strings.TrimPrefix(fmt.Sprint(w.app().Finalizers), "[orphan]") })
-	w.deployment("untouched", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 2 })
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.waitForCondition("Ready", "False RollingOut")
+	f.must(f.apps.Delete(t.Context(), "web", metav1.DeleteOptions{PropagationPolicy: ptr.To(metav1.DeletePropagationOrphan)}))
+	poll.Eventually(t, "our finalizer to be gone", func() error { return equal(toJSON(f.getApp().Finalizers), `["orphan"]`) })
+	f.waitForDeployment("untouched", hasReplicas(2))
 }
 
-// What a WebApp has lost it does not take back, since it may be about to be deleted. The next one of that name does.
-func TestOrphansAreAdopted(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.condition("Ready", "False RollingOut")
-	release := []byte(`{"metadata": {"ownerReferences": null}}`) // as the garbage collector does
-	left, err := w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.MergePatchType, release, metav1.PatchOptions{})
-	w.must(err)
-	_, err = w.kube.CoreV1().Services(w.ns).Patch(t.Context(), "web", types.MergePatchType, release, metav1.PatchOptions{})
-	w.must(err)
-	w.condition("Degraded", "True AlreadyExists")
-	w.must(w.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	w.gone()
+const removeOwners = `{"metadata": {"ownerReferences": null}}`
 
-	time.Sleep(time.Second) // times in metadata are whole seconds
-	w.create(func(s *v1alpha1.WebAppSpec) { s.Replicas = nil })
-	w.condition("Ready", "False RollingOut")
-	w.deployment("adopted", func(d *appsv1.Deployment) bool {
-		return d.UID == left.UID && *d.Spec.Replicas == 2 && metav1.IsControlledBy(d, w.app())
+// A WebApp does not adopt a child that it has lost, since it may be about to be deleted. The next one of that name does.
+func TestOrphansAreAdopted(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.waitForCondition("Ready", "False RollingOut")
+	left := f.patchDeployment(types.MergePatchType, removeOwners) // as the garbage collector does
+	_, err := f.services().Patch(t.Context(), "web", types.MergePatchType, []byte(removeOwners), metav1.PatchOptions{})
+	f.must(err)
+	f.waitForCondition("Degraded", "True AlreadyExists")
+	f.must(f.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.waitUntilAppIsGone()
+
+	// Only a child that was applied before its owner was created is adopted, and timestamps are whole seconds.
+	lastApply := time.Now().Unix()
+	poll.Eventually(t, "the next second", func() error {
+		if now := time.Now().Unix(); now <= lastApply {
+			return fmt.Errorf("got the time %d, want more than %d", now, lastApply)
+		}
+		return nil
+	})
+	f.createApp(func(s *v1alpha1.WebAppSpec) { s.Replicas = nil })
+	f.waitForCondition("Ready", "False RollingOut")
+	f.waitForDeployment("adopted", func(d *appsv1.Deployment) bool {
+		return d.UID == left.UID && *d.Spec.Replicas == 2 && metav1.IsControlledBy(d, f.getApp())
 	})
 }
 
 // A user may release the Deployment from the WebApp before the cache knows.
 func TestReleasedDeploymentIsNotDrained(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.condition("Ready", "False RollingOut")
-	w.written()
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.waitForCondition("Ready", "False RollingOut")
+	f.settle()
 	release := sync.OnceFunc(func() {
-		_, err := w.kube.AppsV1().Deployments(w.ns).Patch(t.Context(), "web", types.MergePatchType,
-			[]byte(`{"metadata": {"ownerReferences": null}}`), metav1.PatchOptions{})
-		if err != nil {
-			t.Error(err)
-		}
+		_, err := f.deployments().Patch(t.Context(), "web", types.MergePatchType, []byte(removeOwners), metav1.PatchOptions{})
+		f.check("release the Deployment", err)
 	})
-	w.setFault(func(r *http.Request) error {
-		if r.Method == http.MethodPatch && strings.HasSuffix(r.URL.Path, "/deployments/web") {
+	f.setFault(func(r *http.Request) error {
+		if isPatchOf(r, "deployments/web") {
 			release()
 		}
 		return nil
 	})
-	w.must(w.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	w.gone()
-	w.deployment("untouched", func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == 2 })
+	f.must(f.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.waitUntilAppIsGone()
+	f.waitForDeployment("untouched", hasReplicas(2))
 }
 
 func TestDrainFails(t *testing.T) {
-	w := newWorld(t)
-	w.create()
-	w.condition("Ready", "False RollingOut")
-	w.setFault(func(r *http.Request) error {
-		if r.Method == http.MethodPatch && strings.HasSuffix(r.URL.Path, "/deployments/web") {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.waitForCondition("Ready", "False RollingOut")
+	f.setFault(func(r *http.Request) error {
+		if isPatchOf(r, "deployments/web") {
 			return errors.New("at least one replica is required")
 		}
 		return nil
 	})
-	w.must(w.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	if message := w.condition("Ready", "False ReconcileError"); !strings.Contains(message, "at least one replica is required") {
-		t.Error(message)
-	}
-	w.setFault(nil)
-	w.condition("Ready", "False Draining")
+	f.must(f.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.check("the message", contains(f.waitForCondition("Ready", "False ReconcileError"), "at least one replica is required"))
+	f.setFault(nil)
+	f.waitForCondition("Ready", "False Draining")
 }
 
-// Each attempt fails in other words, which are reported. That must not wake the WebApp, which has to back off.
+// Each attempt fails with another message, which is written to the status. That must not enqueue the WebApp, which has
+// to back off.
 func TestErrorsBackOff(t *testing.T) {
-	w := newWorld(t)
-	var attempts []time.Time
-	const enough = 7
-	w.mu.Lock()
-	w.fault = func(r *http.Request) error {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if r.Method != http.MethodPatch || !strings.HasSuffix(r.URL.Path, "/services/web") || len(attempts) == enough {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	f.waitForCondition("Ready", "False RollingOut")
+	f.restartControllers() // so that no event from the creation causes an attempt
+	f.settle()
+
+	const enough = 6
+	attempts := make(chan time.Time, enough)
+	var count atomic.Int32
+	f.setFault(func(r *http.Request) error {
+		if !isPatchOf(r, "services/web") {
 			return nil
 		}
-		attempts = append(attempts, time.Now())
-		return fmt.Errorf("request %d has failed", len(attempts))
+		n := count.Add(1)
+		if n <= enough {
+			attempts <- time.Now()
+		}
+		return fmt.Errorf("request %d has failed", n)
+	})
+	f.must(f.services().Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.waitForCondition("Ready", "False ReconcileError")
+	poll.Eventually(t, "the attempts", func() error { return equal(len(attempts), enough) })
+	f.setFault(nil)
+	f.waitForCondition("Ready", "False RollingOut")
+
+	first := <-attempts
+	var took time.Duration
+	for range enough - 1 {
+		took = (<-attempts).Sub(first)
 	}
-	w.mu.Unlock()
-	w.create()
-	w.condition("Ready", "False ReconcileError")
-	w.condition("Ready", "False RollingOut")
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if took := attempts[enough-1].Sub(attempts[0]); took < 1500*time.Millisecond {
-		t.Errorf("%d attempts within %s", enough, took)
+	// The five delays double from 100 ms, and jitter shortens each by up to half.
+	if want := 1500 * time.Millisecond; took < want {
+		t.Errorf("%d attempts took %s, want at least %s", enough, took, want)
 	}
 }
 
 func TestUndecodableWebApp(t *testing.T) {
-	w := newWorld(t)
-	raw := func() string {
-		data, err := versioned.NewForConfigOrDie(w.control.Config()).PlatformV1alpha1().RESTClient().Get().Namespace(w.ns).Resource("webapps").Name("web").DoRaw(t.Context())
-		if apierrors.IsNotFound(err) {
-			return "gone"
-		}
-		w.must(err)
-		return string(data)
-	}
-	told := func() (message string) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	client := dynamic.NewForConfigOrDie(f.control.Config()).Resource(webapp.Resource).Namespace(f.ns)
+	waitForReport := func() (message string) {
 		t.Helper()
-		w.eventually("Ready False Undecodable", func() string {
-			var app struct {
-				Metadata struct{ Generation int64 }
-				Status   struct {
-					Conditions         []metav1.Condition
-					ObservedGeneration int64
-				}
-			}
-			w.must(json.Unmarshal([]byte(raw()), &app))
-			if c := meta.FindStatusCondition(app.Status.Conditions, "Ready"); c != nil && c.Status == "False" && c.Reason == "Undecodable" &&
-				meta.IsStatusConditionTrue(app.Status.Conditions, "Stalled") && len(app.Status.Conditions) == 5 && app.Status.ObservedGeneration == app.Metadata.Generation {
-				message = c.Message
-				return ""
-			}
-			return fmt.Sprint(app)
+		var status v1alpha1.WebAppStatus
+		poll.Eventually(t, "the WebApp's condition Ready", func() error {
+			app, err := client.Get(t.Context(), "web", metav1.GetOptions{})
+			f.must(err)
+			status = v1alpha1.WebAppStatus{}
+			f.must(json.Unmarshal([]byte(toJSON(app.Object["status"])), &status))
+			message, err = matchCondition(status.Conditions, "Ready", "False Undecodable", status.ObservedGeneration, app.GetGeneration())
+			return err
 		})
+		if !meta.IsStatusConditionTrue(status.Conditions, "Stalled") || len(status.Conditions) != 5 {
+			t.Errorf("got the conditions %+v, want 5 of them and Stalled True", status.Conditions)
+		}
 		return message
 	}
-	writtenOnce := func() {
-		t.Helper()
-		// A second reconcile may come before the watch has shown the write. It is refused, by the resourceVersion.
-		if got := strings.ReplaceAll(w.written(), ", PATCH webapps/web/status 409", ""); got != "PATCH webapps/web/status 200" {
-			t.Errorf("written: %s", got)
-		}
-	}
+
 	// One that has never been decoded.
-	w.stop()
-	w.create()
-	w.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
-	w.start()
-	message := told()
+	f.createApp()
+	f.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
+	f.startControllers()
+	message := waitForReport()
 	t.Log(message)
-	writtenOnce()
-	w.stop()
-	w.start()
-	w.expectWrites("")
+	f.expectOneStatusPatch("webapps/web")
+	f.restartControllers()
+	f.expectWrites()
 
 	_, command, _ := strings.Cut(message, "To fix it: ")
 	_, patch, _ := strings.Cut(command, "-p '")
 	patch = strings.Replace(strings.TrimSuffix(patch, "'"), "<value>", "20s", 1)
-	_, err := w.apps.Patch(t.Context(), "web", types.JSONPatchType, []byte(patch), metav1.PatchOptions{})
-	w.must(err)
-	w.rollOut()
-	w.condition("Ready", "True Available")
+	_, err := f.apps.Patch(t.Context(), "web", types.JSONPatchType, []byte(patch), metav1.PatchOptions{})
+	f.must(err)
+	f.rollOut()
+	f.waitForCondition("Ready", "True Available")
 
 	// One that turns bad: with a new image, which is not rolled out.
-	w.written()
-	w.stop()
-	w.patch(`{"image": "web:2"}`)
-	w.corrupt(`"drainTimeout":"20s"`, `"drainTimeout":"2"`)
-	w.start()
-	told()
-	writtenOnce()
-	w.must(w.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
-	w.deployment("no replicas, and the old image", func(d *appsv1.Deployment) bool {
+	f.settle()
+	f.stopControllers()
+	f.patchApp(`{"image": "web:2"}`)
+	f.corrupt(`"drainTimeout":"20s"`, `"drainTimeout":"2"`)
+	f.startControllers()
+	waitForReport()
+	f.expectOneStatusPatch("webapps/web")
+	f.must(f.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
+	f.waitForDeployment("no replicas, and the old image", func(d *appsv1.Deployment) bool {
 		return *d.Spec.Replicas == 0 && d.Spec.Template.Spec.Containers[0].Image == "web:1"
 	})
-	w.rollOut()
-	w.eventually("to be gone", func() string { return strings.TrimPrefix(raw(), "gone") })
+	f.rollOut()
+	poll.Eventually(t, "the WebApp to be gone", func() error { return notFound(client.Get(t.Context(), "web", metav1.GetOptions{})) })
 }

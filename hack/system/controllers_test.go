@@ -1,0 +1,256 @@
+package system
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	gatewayclient "sigs.k8s.io/gateway-api/pkg/client/clientset/versioned/typed/apis/v1"
+
+	"github.com/steadwatch/steadwatch/hack/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
+	"github.com/steadwatch/steadwatch/pkg/controller/explain"
+	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
+	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/scheme"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// controllers are those of WebApps and ApplicationRoutes, running in this process.
+type controllers struct {
+	apps, routes explain.Controller // the first informer of each is that of its own resource
+	informers    []*informer.Informer
+	cancel       context.CancelFunc
+	running      sync.WaitGroup
+}
+
+// startControllers runs the controllers as cmd/controller does. When it returns, their handlers have received all
+// existing objects.
+func (f *fixture) startControllers() {
+	f.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	c := &controllers{cancel: cancel}
+	f.controllers = c
+
+	events := record.NewBroadcaster(record.WithContext(ctx))
+	events.StartRecordingToSink(&coreclient.EventSinkImpl{Interface: f.kube.CoreV1().Events("")})
+	recorder := events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "steadwatch"})
+	logged := f.intercepted(f.logRequest)
+	logged.Wrap(controller.RecordWrites)
+	factory := informer.NewFactory(logged, f.ns)
+	config := factory.ClientConfig()
+	client := versioned.NewForConfigOrDie(config)
+
+	appScope, appQueue := factory.Scope(nil), controller.NewQueue(f.ns, controller.Options{})
+	apps := webapp.New(kubernetes.NewForConfigOrDie(config), client, appScope, appQueue, recorder)
+	c.apps = explain.Controller{Resource: webapp.Resource, Queue: appQueue, Informers: appScope.Informers()}
+
+	routeScope, routeQueue := factory.Scope(nil), controller.NewQueue(f.ns, controller.Options{})
+	routes := applicationroute.New(gatewayclient.NewForConfigOrDie(config), client, routeScope, routeQueue, recorder, f.routeOptions)
+	c.routes = explain.Controller{Resource: applicationroute.Resource, Queue: routeQueue, Informers: routeScope.Informers()}
+
+	c.informers = factory.Informers()
+	f.must(factory.Start(ctx))
+	poll.Eventually(f, "the caches to sync", func() error { return factory.SyncError(f.ns) })
+	f.must(appScope.Start(ctx))
+	f.must(routeScope.Start(ctx))
+	c.running.Go(func() { f.check("run the WebApp controller", appQueue.Run(ctx, apps.Reconcile)) })
+	c.running.Go(func() { f.check("run the ApplicationRoute controller", routeQueue.Run(ctx, routes.Reconcile)) })
+}
+
+func (f *fixture) stopControllers() {
+	if f.controllers != nil {
+		f.controllers.cancel()
+		f.controllers.running.Wait()
+		f.controllers = nil
+	}
+}
+
+// restartControllers also drops the events that handlers have yet to receive, and resets the count of reads.
+func (f *fixture) restartControllers() {
+	f.Helper()
+	f.stopControllers()
+	f.requests.takeReads()
+	f.startControllers()
+}
+
+// debugHandler is what the controllers would serve on their debug address.
+func (f *fixture) debugHandler() http.Handler {
+	return explain.Handler(f.control.Config(), nil, f.controllers.apps, f.controllers.routes)
+}
+
+// requestLog has the requests for single objects in the fixture's namespace.
+type requestLog struct {
+	mu       sync.Mutex
+	writes   []string // such as "PATCH deployments/web 200"
+	accepted int      // writes that have succeeded; never reset
+	reads    int
+	fault    func(*http.Request) error
+}
+
+func (l *requestLog) takeWrites() (writes []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	writes, l.writes = l.writes, nil
+	return writes
+}
+
+func (l *requestLog) takeReads() (reads int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	reads, l.reads = l.reads, 0
+	return reads
+}
+
+func (l *requestLog) peek() (writes []string, accepted int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.writes), l.accepted
+}
+
+// setFault has fault called before each request of the controllers. If it returns an error, the request fails with it.
+func (f *fixture) setFault(fault func(*http.Request) error) {
+	f.requests.mu.Lock()
+	defer f.requests.mu.Unlock()
+	f.requests.fault = fault
+}
+
+func isPatchOf(r *http.Request, object string) bool {
+	return r.Method == http.MethodPatch && strings.HasSuffix(r.URL.Path, "/"+object)
+}
+
+func (f *fixture) logRequest(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+	l := &f.requests
+	l.mu.Lock()
+	fault := l.fault
+	l.mu.Unlock()
+	if fault != nil {
+		if err := fault(r); err != nil {
+			return nil, err
+		}
+	}
+	response, err := next.RoundTrip(r)
+	_, object, inNamespace := strings.Cut(r.URL.Path, f.ns+"/")
+	if err != nil || !inNamespace {
+		return response, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case r.Method != http.MethodGet:
+		l.writes = append(l.writes, fmt.Sprint(r.Method, " ", object, " ", response.StatusCode))
+		if response.StatusCode < http.StatusMultipleChoices {
+			l.accepted++
+		}
+	case strings.Contains(object, "/"): // neither a list nor a watch
+		l.reads++
+	}
+	return response, nil
+}
+
+// waitUntilIdle waits until the caches equal the API server's objects, and no key is queued or being reconciled. An
+// event may still be on its way from a cache to a handler.
+func (f *fixture) waitUntilIdle() {
+	f.Helper()
+	client := metadata.NewForConfigOrDie(f.control.Config())
+	for _, i := range f.controllers.informers {
+		poll.Eventually(f, "the cache of "+i.String()+" to catch up", func() error { return compareCache(f.Context(), client, i) })
+	}
+	f.waitForQueues()
+}
+
+func compareCache(ctx context.Context, client metadata.Interface, i *informer.Informer) error {
+	if i.CRDNotInstalled() {
+		return nil
+	}
+	options := metav1.ListOptions{LabelSelector: i.Options().LabelSelector}
+	list, err := client.Resource(i.Resource()).Namespace(i.Namespace()).List(ctx, options)
+	if err != nil {
+		return err
+	}
+	live, cached := map[string]string{}, map[string]string{}
+	for _, o := range list.Items {
+		live[cache.MetaObjectToName(&o).String()] = o.ResourceVersion
+	}
+	for _, o := range i.Items() {
+		cached[cache.MetaObjectToName(o).String()] = o.GetResourceVersion()
+	}
+	if diff := cmp.Diff(live, cached); diff != "" {
+		return fmt.Errorf("resourceVersions (-want +got):\n%s", diff)
+	}
+	return nil
+}
+
+func (f *fixture) waitForQueues() {
+	f.Helper()
+	poll.Eventually(f, "the queues to be idle", func() error {
+		for _, e := range slices.Concat(f.controllers.apps.Queue.Entries(), f.controllers.routes.Queue.Entries()) {
+			// A key that was added during its reconcile is Idle for a moment before it is Queued again.
+			hasFailedForGood := e.State == controller.Idle && e.Last.ConsecutiveFailures > 0
+			if e.State != controller.Delayed && !hasFailedForGood {
+				return fmt.Errorf("got %s in the state %s, want it done or delayed", e.Key, e.State)
+			}
+		}
+		return nil
+	})
+}
+
+// settle waits until the controllers have nothing left to write, and returns the writes since its last call.
+//
+// It reconciles every object from current caches until that changes nothing. An event that reaches its handler later
+// can only repeat such a reconcile. To test that an event causes a reconcile, wait for its effect before calling settle.
+func (f *fixture) settle() []string {
+	f.Helper()
+	poll.Eventually(f, "the controllers to stop writing", func() error {
+		_, before := f.requests.peek()
+		f.waitUntilIdle()
+		for _, c := range []explain.Controller{f.controllers.apps, f.controllers.routes} {
+			for _, o := range c.Informers[0].Items() {
+				c.Queue.Add(cache.MetaObjectToName(o))
+			}
+		}
+		f.waitForQueues()
+		if writes, after := f.requests.peek(); after != before {
+			return fmt.Errorf("got %d more writes, want none; the last is %s", after-before, writes[len(writes)-1])
+		}
+		return nil
+	})
+	return f.requests.takeWrites()
+}
+
+// expectWrites waits until the controllers have made these writes by themselves, and checks that they make no others.
+func (f *fixture) expectWrites(want ...string) {
+	f.Helper()
+	poll.Eventually(f, "the writes", func() error {
+		if got, _ := f.requests.peek(); len(got) < len(want) {
+			return fmt.Errorf("got %q, want %q", got, want)
+		}
+		return nil
+	})
+	if got := f.settle(); !slices.Equal(got, want) {
+		f.Errorf("got the writes %q, want %q", got, want)
+	}
+}
+
+// expectOneStatusPatch checks that an undecodable object was reported once. A second reconcile may come before the
+// watch has delivered that write. The API server rejects its patch, because of the resourceVersion.
+func (f *fixture) expectOneStatusPatch(object string) {
+	f.Helper()
+	patch := "PATCH " + object + "/status "
+	got := slices.DeleteFunc(f.settle(), func(write string) bool { return write == patch+"409" })
+	if want := []string{patch + "200"}; !slices.Equal(got, want) {
+		f.Errorf("got the writes %q apart from conflicts, want %q", got, want)
+	}
+}
