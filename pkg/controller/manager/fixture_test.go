@@ -121,10 +121,7 @@ func (r *replica) start() {
 		defer close(r.done)
 		r.err = r.Run(ctx)
 	}()
-	r.t.Cleanup(func() {
-		<-r.done
-		time.Sleep(r.options.ShutdownTimeout) // the goroutine that times the shutdown outlives Run
-	})
+	r.t.Cleanup(func() { <-r.done })
 	advance(time.Second)
 }
 
