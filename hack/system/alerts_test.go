@@ -47,6 +47,7 @@ func TestAlerts(t *testing.T) {
 }
 
 func TestEachAlertHasARunbook(t *testing.T) {
+	t.Parallel()
 	text := read(t, alertsFile)
 	runbooks := regexp.MustCompile(`runbook_url: .*/main/(.*)`).FindAllStringSubmatch(text, -1)
 	if alerts := strings.Count(text, "- alert: "); alerts != len(runbooks) {

@@ -88,8 +88,10 @@ patches:
 			if diff := cmp.Diff(comparableObjects(t, want), comparableObjects(t, render("steadwatch-system"))); diff != "" {
 				t.Errorf("-kustomize +helm:\n%s", diff)
 			}
-			if strings.Contains(string(render("platform")), "steadwatch-system") {
-				t.Error("a release in another namespace refers to steadwatch-system")
+			for line := range strings.Lines(string(render("platform"))) {
+				if strings.Contains(line, "steadwatch-system") {
+					t.Errorf("got %q in a release in the namespace platform, want no reference to steadwatch-system", line)
+				}
 			}
 		})
 	}

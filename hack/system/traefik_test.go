@@ -25,8 +25,8 @@ import (
 
 // TestTraefik sends real requests through a real gateway, which the namespaced installation configures.
 func TestTraefik(t *testing.T) {
-	traefik := installTraefik(t)
 	t.Parallel()
+	traefik := installTraefik(t)
 	f := newNamespacedInstall(t)
 	plain, secure := freeAddress(t), freeAddress(t)
 	f.startTraefik(traefik, plain, secure)
