@@ -6,7 +6,6 @@ import (
 	"os"
 	"sync"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -88,21 +87,6 @@ func (s *Shared) ForTest(t testing.TB) *ControlPlane {
 		t.Fatal(err)
 	}
 	return s.plane
-}
-
-// Eventually calls f until it is done. If that takes too long the test fails, and
-// tells the state that f returned last.
-func Eventually(t testing.TB, within time.Duration, what string, f func() (done bool, state string)) {
-	t.Helper()
-	for end := time.Now().Add(within); ; time.Sleep(20 * time.Millisecond) {
-		done, state := f()
-		if done {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("waited %s until %s; it is: %s", within, what, state)
-		}
-	}
 }
 
 // Namespace creates a namespace for a test.
