@@ -1,3 +1,5 @@
+//go:build long && linux
+
 package system
 
 import (
@@ -27,12 +29,10 @@ import (
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 )
 
-// TestImage installs with "make deploy", and then does the kubelet's part: it pulls the image and runs it.
+// TestImage installs with "make deploy", and then does the kubelet's part: it pulls the image and runs it. It is long
+// because a release shares no build cache with the tests. .ci/run runs it all the same.
 func TestImage(t *testing.T) {
 	t.Parallel()
-	if runtime.GOOS != "linux" {
-		t.Skip("needs Linux, to run a container")
-	}
 	umoci, crun := tool(t, "umoci"), tool(t, "crun")
 	if exec.Command("unshare", "--mount", "--pid", "--fork", "true").Run() != nil {
 		skipUnlessCI(t, "needs the privilege to start a container: run as root")
@@ -58,7 +58,8 @@ func TestImage(t *testing.T) {
 	container := exec.Command("unshare", "--mount", "sh", "-c", withoutCgroups, "sh",
 		crun, "--root", dir+"/state", "--cgroup-manager=disabled",
 		"run", "--bundle", dir+"/bundle", "--pid-file", dir+"/pid", "controller")
-	container.Stderr, container.SysProcAttr = t.Output(), terminateWithParent()
+	container.Stderr = t.Output()
+	container.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // crun cannot forward SIGKILL
 	f.must(container.Start())
 	t.Cleanup(func() {
 		_ = container.Process.Signal(syscall.SIGTERM) // crun forwards it
