@@ -62,7 +62,8 @@ func run(ctx context.Context, once bool) error {
 	exited := make(chan struct{})
 	go func() {
 		defer close(exited)
-		cancel(fmt.Errorf("the controller has exited: %v", controller.Wait()))
+		_ = controller.Wait() // ProcessState has the outcome
+		cancel(fmt.Errorf("the controller has exited: %s", controller.ProcessState))
 	}()
 	defer func() {
 		_ = controller.Process.Signal(syscall.SIGTERM)

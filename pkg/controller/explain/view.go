@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"errors"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -74,7 +75,7 @@ func (v *controllerView) object(key cache.ObjectName) metav1.Object {
 		return nil
 	}
 	item, _, err := i.GetIndexer().GetByKey(key.String())
-	if undecodable, ok := err.(*informer.UndecodableError); ok {
+	if undecodable, ok := errors.AsType[*informer.UndecodableError](err); ok {
 		return undecodable
 	}
 	o, _ := item.(metav1.Object)

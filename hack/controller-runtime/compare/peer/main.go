@@ -131,5 +131,6 @@ func (r reconciler) write(ctx context.Context, o client.Object, mutate func() er
 	kind, err := r.GroupVersionKindFor(o)
 	runtime.Must(errors.Join(err, mutate())) // only if the scheme lacks a type
 	o.GetObjectKind().SetGroupVersionKind(kind)
+	//nolint:staticcheck // Client.Apply takes only apply configurations.
 	return r.Patch(ctx, o, client.Apply, client.FieldOwner("peer"), client.ForceOwnership)
 }
