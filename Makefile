@@ -15,8 +15,8 @@ build: ## compile bin/controller and bin/kubectl-steadwatch
 	go build -o bin/ ./cmd/...
 
 .PHONY: demo
-demo: ## a rollout and two faults, beside client-go, on a local control plane; Ctrl-C cleans up
-	hack/goenv.sh go build -ldflags=-w -o bin/ ./cmd/controller ./hack/demo && bin/demo
+demo: ## a rollout and two faults, beside client-go, on a local control plane; Ctrl-C or ARGS=-once cleans up
+	hack/goenv.sh go build -ldflags=-w -o bin/ ./cmd/controller ./hack/demo && bin/demo $(ARGS)
 
 .PHONY: test
 test: ## the tests, on a real API server; ARGS are flags for go test
@@ -45,7 +45,7 @@ fuzz: ## fuzz the informer's list and watch decoders, each for FUZZTIME (7m)
 	done
 
 .PHONY: verify
-verify: ## format, vet, staticcheck, imports, generated files, manifests
+verify: ## golangci-lint, logging, imports, go.mod, generated files, manifests; CHECKS selects some
 	hack/goenv.sh hack/verify.sh $(CHECKS)
 
 .PHONY: generate

@@ -1,0 +1,87 @@
+# "make verify" runs golangci-lint in every module, in the version that hack/tools/golangci-lint/go.mod pins.
+version: "2"
+
+run:
+  build-tags: [long]
+
+formatters:
+  enable: [gofmt]
+
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
+
+linters:
+  default: none
+  enable: [depguard, errcheck, errorlint, govet, lll, misspell, staticcheck, unused]
+
+  exclusions:
+    presets: [std-error-handling] # Close, Flush, os.Remove and printing
+    rules:
+    - linters: [lll]
+      source: '^\s*// \+kubebuilder:' # a marker cannot be wrapped
+
+  settings:
+    lll:
+      line-length: 140
+      tab-width: 4
+    staticcheck:
+      checks:
+      - all
+      - -QF1008 # naming an embedded field shows whose DeepCopy is called
+    misspell:
+      locale: US
+    depguard:
+      rules:
+        # What is in the root module's go.mod reaches everybody who embeds Steadwatch. hack/verify.sh also looks for
+        # these packages among indirect imports, which depguard does not see.
+        root-module:
+          list-mode: lax
+          files:
+          - $all
+          - "!${config-path}/docs/examples/**"
+          - "!${config-path}/hack/controller-runtime/**"
+          - "!${config-path}/hack/release/**"
+          - "!${config-path}/hack/system/**"
+          deny:
+          - pkg: sigs.k8s.io/controller-runtime
+            desc: Steadwatch is for platforms that avoid it, and shows the pipeline that it hides
+          - pkg: k8s.io/kubernetes
+            desc: it has no stable API, and depends on the whole control plane
+          - pkg: k8s.io/apiserver
+            desc: a client has no use for server code, whose dependencies collide with those of embedders
+          - pkg: k8s.io/component-base
+            desc: it registers flags and metrics globally, which an embedder cannot prevent
+          - pkg: k8s.io/apiextensions-apiserver
+            desc: it is server code, and the CRDs are plain YAML
+          - pkg: go.etcd.io/etcd
+            desc: only the API server speaks to etcd
+        test-frameworks:
+          list-mode: lax
+          deny:
+          - pkg: github.com/stretchr/testify
+            desc: go-cmp and the standard library say more when they fail
+          - pkg: github.com/onsi
+            desc: tests are plain Go
+        independent-packages:
+          list-mode: lax
+          files:
+          - ${config-path}/pkg/informer/*.go
+          - ${config-path}/pkg/informer/internal/**
+          - ${config-path}/pkg/controller/*.go
+          - ${config-path}/pkg/canary/*.go
+          - "!$test"
+          allow:
+          - github.com/steadwatch/steadwatch/pkg/informer/internal
+          deny:
+          - pkg: github.com/steadwatch/steadwatch
+            desc: informer, controller and canary are each usable alone, so pass a function or a value instead
+        prometheus:
+          list-mode: lax
+          files:
+          - ${config-path}/cmd/**
+          - ${config-path}/pkg/**
+          - "!${config-path}/pkg/controller/manager/**"
+          deny:
+          - pkg: github.com/prometheus/client_golang
+            desc: only the manager imports it, so that an embedder can use another metrics library
