@@ -34,3 +34,18 @@ jobs:
         key: go-${{ hashFiles('**/go.sum') }}
         restore-keys: go-
     - run: .ci/run
+
+  # The README's two commands, with the system's bash 3.2, make and BSD tools. Tests that need Linux or another program skip.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+    - uses: actions/checkout@v5
+      with:
+        persist-credentials: false
+    - uses: actions/setup-go@v6
+      with:
+        go-version: "1.26"
+        cache-dependency-path: "**/go.sum"
+    - run: make demo ARGS=-once
+    - run: env -u CI make test
