@@ -45,7 +45,7 @@ fuzz: ## fuzz the informer's list and watch decoders, each for FUZZTIME (7m)
 	done
 
 .PHONY: verify
-verify: ## golangci-lint, logging, imports, go.mod, generated files, manifests; CHECKS selects some
+verify: ## golangci-lint, vet for macOS, logging, imports, go.mod, generated files, manifests; CHECKS selects some
 	hack/goenv.sh hack/verify.sh $(CHECKS)
 
 .PHONY: generate
