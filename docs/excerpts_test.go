@@ -14,7 +14,7 @@ func TestExcerptsMatchTheExamples(t *testing.T) {
 	for _, page := range []string{"embed.md", "pipeline.md"} {
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
 		if len(blocks) == 0 {
-			t.Errorf("%s has no Go code", page)
+			t.Errorf("%s: got no block of Go, want at least one", page)
 		}
 		for _, block := range blocks {
 			if !strings.Contains(sources, block[1]) {

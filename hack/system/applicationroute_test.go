@@ -280,7 +280,7 @@ parentRef:
   namespace: gateways
 `)
 
-	f.settle()
+	f.discardWrites()
 	f.restartControllers()
 	f.expectWrites()
 	f.check("reads after a restart", equal(f.requests.takeReads(), 0))

@@ -86,7 +86,7 @@ patches:
 			}
 			want := kustomize(t, x.kustomization+"\nimages: [{name: registry.example/steadwatch/controller, newTag: v1}]")
 			if diff := cmp.Diff(comparableObjects(t, want), comparableObjects(t, render("steadwatch-system"))); diff != "" {
-				t.Errorf("-kustomize +helm:\n%s", diff)
+				t.Errorf("the objects differ (-kustomize +helm):\n%s", diff)
 			}
 			for line := range strings.Lines(string(render("platform"))) {
 				if strings.Contains(line, "steadwatch-system") {

@@ -207,6 +207,14 @@ func (f *fixture) waitForQueues() {
 	})
 }
 
+// discardWrites forgets the writes that have led to the current state. Unlike settle it causes no reconcile, so a
+// needless write is left for expectWrites to find. The controllers must have acted on the last change already.
+func (f *fixture) discardWrites() {
+	f.Helper()
+	f.waitUntilIdle()
+	f.requests.takeWrites()
+}
+
 // settle waits until the controllers have nothing left to write, and returns the writes since its last call.
 //
 // It reconciles every object from current caches until that changes nothing. An event that reaches its handler later

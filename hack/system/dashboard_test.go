@@ -1,6 +1,7 @@
 package system
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -64,7 +66,10 @@ scrape_configs:
 	load, loadRate := 0, flowcontrol.NewTokenBucketRateLimiter(1, 5) // new WebApps per second
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			pattern := regexp.MustCompile(want[panel.Title])
+			if runtime.GOOS == "darwin" && strings.Contains(target.Expr, "process_resident_memory_bytes") {
+				continue // client_golang needs cgo for it there
+			}
+			pattern := regexp.MustCompile(cmp.Or(want[panel.Title], ".+"))
 			poll.Eventually(t, "the panel "+panel.Title, func() error {
 				if loadRate.TryAccept() {
 					load++
@@ -74,7 +79,7 @@ scrape_configs:
 				if err != nil {
 					return fmt.Errorf("%s: %w", target.Expr, err)
 				}
-				if got == "" || !pattern.MatchString(got) {
+				if !pattern.MatchString(got) {
 					return fmt.Errorf("%s: got %q, want a series that matches %q", target.Expr, got, pattern)
 				}
 				return nil

@@ -163,7 +163,7 @@ func (r *trial) kubelet(ctx context.Context) {
 				}
 			}
 		}
-		r.Log("restarted:", p.logged())
+		r.Log("restarted:", p.logEnd())
 		_ = p.Signal(syscall.SIGTERM) // it may have exited already
 		<-ended
 		time.Sleep(10 * time.Second)

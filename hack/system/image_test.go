@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -35,7 +34,7 @@ func TestImage(t *testing.T) {
 	t.Parallel()
 	umoci, crun := tool(t, "umoci"), tool(t, "crun")
 	if exec.Command("unshare", "--mount", "--pid", "--fork", "true").Run() != nil {
-		skipUnlessCI(t, "needs the privilege to start a container: run as root")
+		t.Skip("needs the privilege to start a container: run as root")
 	}
 	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
 	pod := f.deploy("IMAGE="+startRegistry(t)+"/steadwatch:v1.2.3", "PLATFORMS=linux/"+runtime.GOARCH)
@@ -73,13 +72,8 @@ func TestImage(t *testing.T) {
 	}
 	proc := "/proc/" + read(t, dir+"/pid")
 	state := read(t, proc+"/status") + read(t, proc+"/mountinfo") + get("http://"+metrics+"/metrics")
-	for _, want := range []string{
-		"Uid:\t65532", "CapEff:\t0000000000000000", "NoNewPrivs:\t1", "/rootfs / ro", `version="v1.2.3"`,
-	} {
-		if !strings.Contains(state, want) {
-			t.Errorf("the container's status, mounts and metrics lack %q", want)
-		}
-	}
+	f.check("the container's status, mounts and metrics",
+		contains(state, "Uid:\t65532", "CapEff:\t0000000000000000", "NoNewPrivs:\t1", "/rootfs / ro", `version="v1.2.3"`))
 }
 
 // startRegistry returns the address of an in-memory registry.

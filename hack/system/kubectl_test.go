@@ -140,7 +140,7 @@ func (f *fixture) runNamespaceManager(name string) string {
 func (f *fixture) startKubelet(podName string) *atomic.Int32 {
 	f.Helper()
 	if len(validation.IsDNS1123Subdomain(podName)) > 0 {
-		skipUnlessCI(f, "needs a hostname that is a valid pod name")
+		f.Skip("needs a hostname that is a valid pod name")
 	}
 	var connections atomic.Int32
 	kubelet := httptest.NewTLSServer(http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -112,17 +114,14 @@ func TestSlowList(t *testing.T) {
 	f := newFixture(t, sharedCluster(t))
 	const count = 40
 	f.createConfigMaps(count, strings.Repeat("x", 500<<10))
-	var (
-		pages    atomic.Int32
-		tooLarge atomic.Value // the limit of the second page
-		slow     atomic.Bool
-	)
+	var limits []int // the page sizes that were tried; complete when the informer has synced
+	var slow atomic.Bool
 	config := f.intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 		if query := r.URL.Query(); !query.Has("watch") {
-			if pages.Add(1) == 2 {
-				tooLarge.Store(query.Get("limit"))
-			}
-			slow.Store(tooLarge.Load() == query.Get("limit"))
+			limit, err := strconv.Atoi(query.Get("limit"))
+			f.check("the limit of a list", err)
+			limits = slices.Compact(append(limits, limit))
+			slow.Store(len(limits) == 2)
 			if slow.Load() {
 				r.URL.RawQuery += "&timeout=1s"
 			}
@@ -141,8 +140,8 @@ func TestSlowList(t *testing.T) {
 	}
 	i := syncedInformer[*corev1.ConfigMap](f, config, configMaps, informer.Options{Namespace: f.ns, Transform: delay})
 	f.check("cached objects", equal(i.Status().Objects, count))
-	if got := pages.Load(); got < 3 {
-		t.Errorf("got %d requests for pages, want more than 2 because the second times out", got)
+	if left := count - limits[0]; len(limits) < 3 || limits[2] >= min(left, limits[1]) {
+		t.Errorf("got pages with the limits %v, want the third smaller than the second and than the %d objects left", limits, left)
 	}
 }
 
@@ -287,14 +286,16 @@ func TestGeneratedFactory(t *testing.T) {
 		}
 		factory.Start(t.Context().Done())
 		factory.WaitForCacheSync(t.Context().Done())
-		var all []*corev1.ConfigMap
-		poll.Eventually(t, "the ConfigMap to be cached", func() (err error) { // client-go may start from a stale list
-			all, err = lister.ConfigMaps(f.ns).List(labels.Everything())
-			f.must(err)
-			return equal(len(all), 1)
-		})
+		all, err := lister.ConfigMaps(f.ns).List(labels.Everything())
+		f.must(err)
+		f.must(equal(len(all), 1))
 		return all[0]
 	}
+	poll.Eventually(t, "the API server's cache, from which client-go may list", func() error {
+		list, err := f.configMaps().List(t.Context(), metav1.ListOptions{ResourceVersion: "0"})
+		f.must(err)
+		return equal(len(list.Items), 1)
+	})
 	want := read(func(informers.SharedInformerFactory) {})
 	into := read(func(factory informers.SharedInformerFactory) {
 		f.must(informer.Into(factory, config, &corev1.ConfigMap{}, configMaps, o))

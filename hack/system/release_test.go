@@ -4,7 +4,6 @@ package system
 
 import (
 	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -29,23 +28,19 @@ func TestRelease(t *testing.T) {
 	first, second := release("022"), release("077")
 	t.Log(read(t, first+"SHA256SUMS"))
 	if diff := cmp.Diff(read(t, first+"SHA256SUMS"), read(t, second+"SHA256SUMS")); diff != "" {
-		t.Errorf("the release is not reproducible:\n%s", diff)
+		t.Errorf("the release is not reproducible (-first +second):\n%s", diff)
 	}
 
 	install := read(t, first+"install.yaml")
 	rendered := stdout(t, exec.Command(helm, "template", first+"steadwatch-1.2.3.tgz", "--namespace=steadwatch-system"))
 	if diff := cmp.Diff(comparableObjects(t, []byte(install)), comparableObjects(t, rendered)); diff != "" {
-		t.Errorf("-install.yaml +chart:\n%s", diff)
-	}
-	if !strings.Contains(read(t, first+"sbom.cdx.json"), "pkg:golang/k8s.io/client-go@v0.") {
-		t.Error("the SBOM does not list client-go")
+		t.Errorf("the objects differ (-install.yaml +chart):\n%s", diff)
 	}
 
 	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+	f.check("the SBOM", contains(read(t, first+"sbom.cdx.json"), "pkg:golang/k8s.io/client-go@v0."))
 	deployed := f.deploy("IMAGE="+repository+":v1.2.3", "OVERLAYS=manifests manifests/shard").Containers[0].Image
-	if !strings.Contains(install, "image: "+deployed+"\n") {
-		t.Errorf("install.yaml does not refer to %s", deployed)
-	}
+	f.check("install.yaml", contains(install, "image: "+deployed+"\n"))
 	for _, architecture := range []string{"amd64", "arm64"} {
 		f.must(validate.Image(f.pull(deployed, architecture)))
 	}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 	"github.com/steadwatch/steadwatch/hack/poll"
@@ -79,7 +80,9 @@ func (f *fixture) convergedObjects() (objects sets.Set[string]) {
 	f.Helper()
 	core, apps := corev1.SchemeGroupVersion, appsv1.SchemeGroupVersion
 	client := metadata.NewForConfigOrDie(f.control.Config())
+	listRate := flowcontrol.NewTokenBucketRateLimiter(1, 1) // per second, which leaves the CPU to the controllers
 	poll.EventuallyWithin(f, 10*time.Minute, "all WebApps to converge", func() error {
+		listRate.Accept()
 		list, err := f.apps.List(f.Context(), metav1.ListOptions{})
 		f.must(err)
 		shardOf := map[string]string{}

@@ -47,7 +47,7 @@ func TestSteadyState(t *testing.T) {
 		}
 		return equal(ready, count)
 	})
-	f.settle()
+	f.discardWrites()
 	f.expectWrites() // which reconciles all of them again
 	f.restartControllers()
 	f.expectWrites()

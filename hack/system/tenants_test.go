@@ -11,6 +11,7 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 	"sigs.k8s.io/yaml"
 
 	"github.com/steadwatch/steadwatch/hack/poll"
@@ -18,6 +19,7 @@ import (
 
 func TestEditorsWriteRoutesOnlyByOptIn(t *testing.T) {
 	t.Parallel()
+	roles := kubernetes.NewForConfigOrDie(sharedCluster(t).Config()).RbacV1().ClusterRoles()
 	writesRoutes := func(r rbacv1.PolicyRule) bool {
 		return slices.Contains(r.APIGroups, "networking.tejo.dev") && !slices.Equal(r.Verbs, []string{"get", "list", "watch"})
 	}
@@ -36,8 +38,14 @@ func TestEditorsWriteRoutesOnlyByOptIn(t *testing.T) {
 				if err := yaml.Unmarshal([]byte(document), &role); err != nil {
 					t.Fatal(err)
 				}
-				aggregated := role.Kind == "ClusterRole" && strings.Contains(fmt.Sprint(role.Labels), "aggregate-to-")
-				got = got || aggregated && slices.ContainsFunc(role.Rules, writesRoutes)
+				if role.Kind != "ClusterRole" || !strings.Contains(fmt.Sprint(role.Labels), "aggregate-to-") {
+					continue
+				}
+				accepted, err := roles.Create(t.Context(), &role, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+				if err != nil {
+					t.Fatal(err)
+				}
+				got = got || slices.ContainsFunc(accepted.Rules, writesRoutes)
 			}
 			if got != c.want {
 				t.Errorf("whether an aggregated ClusterRole can write routes: got %t, want %t", got, c.want)

@@ -118,7 +118,7 @@ func checkGeneratedTemplates(t *testing.T, count int) {
 				f.Errorf("%s (-want +got): %s", name, diff.Diff(want.Spec, got.Spec))
 			}
 		}
-		f.settle()
+		f.discardWrites()
 		f.expectWrites() // which reconciles all of them again
 		f.restartControllers()
 		f.expectWrites()
