@@ -36,7 +36,7 @@ func TestChaos(t *testing.T) {
 	random := rand.New(rand.NewPCG(seed, 0))
 
 	synctest.Test(t, func(t *testing.T) {
-		cluster := newChaosCluster()
+		cluster := newChaosCluster(random)
 		cluster.change(chaosNames[0], validSpec, noFault)
 		server := newFakeServer(t, nil)
 		server.intercept(cluster.serve)
@@ -139,7 +139,7 @@ type fault int
 const (
 	noFault  fault = iota
 	expire         // 410 Gone
-	truncate       // half of the event
+	truncate       // only the beginning of the event
 	reset          // the HTTP/2 stream is reset
 )
 
@@ -158,6 +158,7 @@ func randomFault(random *rand.Rand) fault {
 // chaosCluster is an API server with a history, from which a watch can resume.
 type chaosCluster struct {
 	delivering chan struct{} // signals that a list or an event is on its way
+	random     *rand.Rand    // only for change, which the test calls
 
 	mu      sync.Mutex
 	objects map[string]chaosObject
@@ -173,10 +174,16 @@ type chaosObject struct {
 type chaosEvent struct {
 	frame string
 	fault fault
+	cutAt int // how many bytes of the frame truncate leaves
 }
 
-func newChaosCluster() *chaosCluster {
-	return &chaosCluster{delivering: make(chan struct{}, 1), objects: map[string]chaosObject{}, changed: make(chan struct{})}
+func newChaosCluster(random *rand.Rand) *chaosCluster {
+	return &chaosCluster{
+		delivering: make(chan struct{}, 1),
+		random:     random,
+		objects:    map[string]chaosObject{},
+		changed:    make(chan struct{}),
+	}
 }
 
 // deleted is the spec that makes change delete the object.
@@ -201,7 +208,8 @@ func (c *chaosCluster) change(name, spec string, f fault) {
 		eventType, o.spec, o.uid = "ADDED", spec, fmt.Sprint("u", o.version)
 		c.objects[name] = o
 	}
-	c.history = append(c.history, chaosEvent{frame: event(eventType, widget(name, o.uid, o.version, o.spec)), fault: f})
+	frame := event(eventType, widget(name, o.uid, o.version, o.spec))
+	c.history = append(c.history, chaosEvent{frame: frame, fault: f, cutAt: c.random.IntN(len(frame))})
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
@@ -273,7 +281,7 @@ func (c *chaosCluster) serveWatch(w http.ResponseWriter, r *http.Request) {
 			c.deliver(w, expiredEvent)
 			return
 		case truncate:
-			c.deliver(w, e.frame[:len(e.frame)/2])
+			c.deliver(w, e.frame[:e.cutAt])
 			return
 		case reset:
 			panic(http.ErrAbortHandler)
