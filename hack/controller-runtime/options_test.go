@@ -1,10 +1,12 @@
 package operator
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -81,14 +83,21 @@ func TestFirstGetLeavesNothingInTheCache(t *testing.T) {
 	c, err := cache.New(f.config, cache.Options{NewInformer: informer.NewInformerFunc(f.config, informer.Options{})})
 	must(t, err)
 	runUntilCleanup(t, c.Start)
-	c.WaitForCacheSync(t.Context())
+	c.WaitForCacheSync(withTimeout(t))
 	labeled := &networking.ApplicationRoute{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"of": "the caller"}}}
 	for _, route := range []*networking.ApplicationRoute{labeled, {}} {
-		must(t, c.Get(t.Context(), f.key("a"), route))
+		must(t, c.Get(withTimeout(t), f.key("a"), route))
 		if len(route.Labels) > 0 {
 			t.Errorf("got the labels %v, want none", route.Labels)
 		}
 	}
+}
+
+// withTimeout bounds a call that waits for an informer to sync, so that one that never does fails the test.
+func withTimeout(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	t.Cleanup(cancel)
+	return ctx
 }
 
 // startCache returns a running cache with an index of routes by hostname.
@@ -99,7 +108,7 @@ func startCache(t *testing.T, f *fixture, options cache.Options) cache.Cache {
 	hostnames := func(o client.Object) []string { return o.(*networking.ApplicationRoute).Spec.Hostnames }
 	must(t, c.IndexField(t.Context(), &networking.ApplicationRoute{}, "hostname", hostnames))
 	runUntilCleanup(t, c.Start)
-	c.WaitForCacheSync(t.Context())
+	c.WaitForCacheSync(withTimeout(t))
 	return c
 }
 
@@ -108,7 +117,7 @@ func readAll(t *testing.T, c cache.Cache) map[string]client.ObjectList {
 	t.Helper()
 	list := func(into client.ObjectList, options ...client.ListOption) client.ObjectList {
 		t.Helper()
-		must(t, c.List(t.Context(), into, options...))
+		must(t, c.List(withTimeout(t), into, options...))
 		return into
 	}
 	ofKind := func(into client.ObjectList, apiVersion, kind string) client.ObjectList {
@@ -132,7 +141,7 @@ func readAll(t *testing.T, c cache.Cache) map[string]client.ObjectList {
 func addedSecretMetadata(t *testing.T, c cache.Cache) client.ObjectList {
 	t.Helper()
 	secret := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}}
-	secrets, err := c.GetInformer(t.Context(), secret)
+	secrets, err := c.GetInformer(withTimeout(t), secret)
 	must(t, err)
 	var mu sync.Mutex
 	added := &metav1.PartialObjectMetadataList{}
