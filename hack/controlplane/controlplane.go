@@ -130,7 +130,7 @@ func (c *ControlPlane) makeDir() error {
 		var pid int
 		_, err := fmt.Sscanf(filepath.Base(dir), prefix+"%d-", &pid)
 		if err == nil && errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
-			_ = os.RemoveAll(dir)
+			_ = Down(dir) // it may be another user's, and is not in the way
 		}
 	}
 	c.config.Dir, err = os.MkdirTemp("", fmt.Sprintf("%s%d-", prefix, os.Getpid()))

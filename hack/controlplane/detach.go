@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -27,7 +28,9 @@ func Down(dir string) error {
 			break
 		}
 		for _, id := range ids {
-			_ = syscall.Kill(id, syscall.SIGKILL)
+			if err := syscall.Kill(id, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
+				return fmt.Errorf("controlplane: kill process %d: %w", id, err)
+			}
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

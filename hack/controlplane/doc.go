@@ -34,4 +34,5 @@
 //     removed.
 //   - kwok's Pods run no containers: they have no logs and answer no request.
 //   - A process that is killed takes its control plane with it on Linux only.
+//     Elsewhere the next Start ends it.
 package controlplane

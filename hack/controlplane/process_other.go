@@ -4,8 +4,6 @@ package controlplane
 
 import "syscall"
 
-// ChildAttributes are for a child process that its parent stops: they keep the terminal's Ctrl-C from it. It outlives
-// a parent that is killed.
-func ChildAttributes() *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Setpgid: true}
-}
+// ChildAttributes are for a child process that should end with its parent. Only Linux guarantees that. Here the child
+// stays in its parent's process group, so that Ctrl-C and a closed terminal end it too.
+func ChildAttributes() *syscall.SysProcAttr { return nil }

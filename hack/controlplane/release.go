@@ -30,9 +30,9 @@ var mainPackages = map[string]string{
 }
 
 // isPublished reports whether Kubernetes has an official build of a program. Its servers exist only for Linux.
-func isPublished(name string) bool {
+func isPublished(name, goos string) bool {
 	isServer := strings.HasPrefix(name, "kube-")
-	return name == "kubectl" || (isServer && runtime.GOOS == "linux")
+	return name == "kubectl" || (isServer && goos == "linux")
 }
 
 // release is the version of the control plane that binaries/go.mod names.
@@ -100,7 +100,7 @@ func (r release) download(ctx context.Context, names []string, out io.Writer) er
 	folder := fmt.Sprintf("%s/%s/bin/%s/%s/", r.server, r.version, runtime.GOOS, runtime.GOARCH)
 	sums := map[string]string{}
 	for _, name := range names {
-		if !isPublished(name) {
+		if !isPublished(name, runtime.GOOS) {
 			continue
 		}
 		sum, err := r.checksum(ctx, folder+name+".sha256")

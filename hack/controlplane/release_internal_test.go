@@ -4,10 +4,12 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -48,6 +50,19 @@ func TestDownload(t *testing.T) {
 	}
 }
 
+func TestPublishedPrograms(t *testing.T) {
+	for goos, want := range map[string][]string{
+		"linux":  {"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl"},
+		"darwin": {"kubectl"},
+	} {
+		all := slices.Sorted(maps.Keys(mainPackages))
+		got := slices.DeleteFunc(all, func(name string) bool { return !isPublished(name, goos) })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", goos, got, want)
+		}
+	}
+}
+
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
@@ -57,7 +72,7 @@ func TestWithoutBinaries(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", "")
 	t.Setenv("HOME", t.TempDir())
 	_, err := Start(t.Context(), Config{})
-	if !errors.Is(err, ErrNoBinaries) || !strings.Contains(err.Error(), "cmd/controlplane build") {
+	if !errors.Is(err, ErrNoBinaries) || !strings.Contains(err.Error(), "cmd/controlplane build etcd kube-apiserver") {
 		t.Errorf("got %v, want ErrNoBinaries and what to do", err)
 	}
 }

@@ -112,7 +112,7 @@ func startController(control *controlplane.ControlPlane, config *rest.Config) (*
 	controller := exec.Command("bin/controller", "--kubeconfig", kubeconfig, "--leader-election-namespace=steadwatch-system",
 		"--health-probe-bind-address=", "--metrics-bind-address=", "-v=2")
 	controller.Stdout, controller.Stderr = log, log
-	controller.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // on Ctrl-C, run stops it before the control plane
+	controller.SysProcAttr = controlplane.ChildAttributes()
 	return controller, controller.Start()
 }
 
