@@ -31,7 +31,7 @@ LONG_TESTS = $(shell git grep -l '^//go:build long' | xargs sed -n 's/^func \(Te
 
 .PHONY: test-long
 test-long: ## the tests that take minutes: every fault, shards, Helm, a gateway, the image, a reproducible release
-	hack/goenv.sh hack/test.sh -tags long -timeout 90m -run '^($(LONG_TESTS))$$' $(ARGS)
+	hack/test.sh -race -tags long -timeout 90m -run '^($(LONG_TESTS))$$' $(ARGS)
 
 .PHONY: compare
 compare: build ## benchmarks beside client-go and controller-runtime; ARGS=-h lists the flags

@@ -2,11 +2,13 @@
 # Runs the tests of all modules, after fetching etcd and kube-apiserver if needed. It ends with the tests that were
 # skipped and what they need. Arguments are flags for go test:
 #
-#   make test ARGS="-run TestDrain"
+#   make test ARGS="-run TestErrorsBackOff"
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
-hack/goenv.sh go run ./hack/controlplane/cmd/controlplane build etcd kube-apiserver >/dev/null || exit
+if [[ " $* " != *" -short "* ]]; then
+  hack/goenv.sh go run ./hack/controlplane/cmd/controlplane build etcd kube-apiserver >/dev/null || exit
+fi
 
 # gotestsum prints a line per package, followed by the output of each failed and each skipped test. The logs of
 # the others, such as the table of TestFaults, are in bin/test.json.
