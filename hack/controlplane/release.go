@@ -162,7 +162,7 @@ func (r release) compile(ctx context.Context, names []string, out io.Writer) err
 	if len(names) == 0 {
 		return nil
 	}
-	fmt.Fprintf(out, "compiling %s, once: up to 6 minutes on 2 cores\n", strings.Join(names, ", "))
+	fmt.Fprintf(out, "compiling %s, once: up to 7 minutes on 2 cores\n", strings.Join(names, ", "))
 	linkerFlags := "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=" + r.version
 	for _, name := range names {
 		err := r.install(name, func(file *os.File) error {
