@@ -130,7 +130,7 @@ func (c *ControlPlane) makeDir() error {
 		var pid int
 		_, err := fmt.Sscanf(filepath.Base(dir), prefix+"%d-", &pid)
 		if err == nil && errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
-			_ = Down(dir) // it may be another user's, and is not in the way
+			_ = Down(dir) // best effort: the folder may belong to another user
 		}
 	}
 	c.config.Dir, err = os.MkdirTemp("", fmt.Sprintf("%s%d-", prefix, os.Getpid()))

@@ -16,9 +16,9 @@ var reservations struct {
 	sockets []net.PacketConn
 }
 
-// FreePort returns a free TCP port of 127.0.0.1, which stays free until its server starts and while that is stopped:
-// no other call returns it while this process runs, not even in another process, and it is below the ports that
-// outgoing connections get.
+// FreePort returns a free TCP port of 127.0.0.1, and reserves it until this process ends: no other call returns it,
+// not even in another process. It is below the ephemeral port range, so no outgoing connection takes it while its
+// server is stopped.
 func FreePort() (string, error) {
 	for {
 		port := strconv.Itoa(15000 + rand.IntN(17000))
