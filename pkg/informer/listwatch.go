@@ -33,7 +33,7 @@ type listWatch struct {
 func newListWatch(s *spec, tracker *staleness.Tracker) *listWatch {
 	return &listWatch{
 		client:    s.client(),
-		decoder:   &s.decoder,
+		decoder:   &decoder{spec: s},
 		tracker:   tracker,
 		delivered: delivered{resource: s.String(), items: map[cache.ObjectName]Object{}},
 	}
@@ -114,16 +114,16 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 // listIdentities is the list of a consistency check. It asks for one page, because older API servers read further ones
 // from etcd, and keeps only each Identity, because other metadata can be hundreds of kilobytes.
 func (l *listWatch) listIdentities(ctx context.Context, expected int) (*internalversion.List, error) {
-	metadata := decoder{objectType: metadataType, shard: l.decoder.shard}
+	s := *l.decoder.spec
+	s.objectType = metadataType
+	metadata := decoder{spec: &s}
 	decode := func(raw wire.Raw) runtime.Object {
 		if o, ok := metadata.decodeItem(raw); ok {
 			return &metav1.PartialObjectMetadata{ObjectMeta: Identity(o)}
 		}
 		return nil
 	}
-	client := l.client
-	client.MetadataOnly = true
-	return client.List(ctx, expected, decode, func(err error) {
+	return s.client().List(ctx, expected, decode, func(err error) {
 		klog.FromContext(ctx).V(2).Info("Cannot list for the consistency check", "err", err)
 	})
 }
