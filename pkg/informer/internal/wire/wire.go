@@ -1,5 +1,13 @@
-// Package wire splits the API server's responses into objects and decodes them one at a time, so that no object can
-// fail a whole list or watch. It knows nothing of HTTP or of caches.
+// Package wire answers one question: where does one object end in this response? It splits lists and watches, in JSON
+// or protobuf, into objects, and decodes them one at a time. It knows nothing of HTTP or of caches.
+//
+// # Contract
+//
+//   - What one object contains never fails a list or a watch, and never changes how another object is decoded.
+//   - [ReadList] succeeds only for a complete list. A truncated response or an error page is an error, never a shorter list.
+//   - [Raw.Unmarshal] accepts what client-go's decoder accepts, and makes the same object. The one exception is a Quantity
+//     so large that parsing it would take hours.
+//   - [Raw.Describe] always returns the metadata that can still be read, and text of a bounded length.
 package wire
 
 import (
