@@ -63,9 +63,3 @@ func (d *delivered) reuse(o Object) Object {
 	}
 	return o
 }
-
-func (d *delivered) has(key cache.ObjectName) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.items[key] != nil
-}
