@@ -7,9 +7,13 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
@@ -94,4 +98,79 @@ func TestReadYourWrites(t *testing.T) {
 	poll.Eventually(t, "the caches to be empty", func() error {
 		return equal(len(selected.GetIndexer().List())+len(partial.GetIndexer().List()), 0)
 	})
+}
+
+// A controller that evicts one pod whenever all are up must see its own eviction, or it takes them all down.
+func TestEvictionCountsAsDelete(t *testing.T) {
+	t.Parallel()
+	for _, contentType := range []string{runtime.ContentTypeJSON, runtime.ContentTypeProtobuf} {
+		t.Run(contentType, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, sharedCluster(t))
+			ctx := t.Context()
+			f.createRunningPod("free")
+			f.createRunningPod("protected")
+			budget, err := f.kube.PolicyV1().PodDisruptionBudgets(f.ns).Create(ctx, &policyv1.PodDisruptionBudget{
+				ObjectMeta: metav1.ObjectMeta{Name: "protected"},
+				Spec: policyv1.PodDisruptionBudgetSpec{
+					MinAvailable: new(intstr.FromInt32(1)),
+					Selector:     &metav1.LabelSelector{MatchLabels: labels.Set{"name": "protected"}},
+				},
+			}, metav1.CreateOptions{})
+			f.must(err)
+			// Without this, the API server asks the client to retry until the disruption controller has seen the budget.
+			_, err = f.kube.PolicyV1().PodDisruptionBudgets(f.ns).Patch(ctx, budget.Name, types.MergePatchType,
+				[]byte(`{"status":{"observedGeneration":1,"desiredHealthy":1}}`), metav1.PatchOptions{}, "status")
+			f.must(err)
+
+			factory := informer.NewFactory(f.intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+				if r.URL.Query().Has("watch") {
+					<-ctx.Done()
+				}
+				return next.RoundTrip(r)
+			}), f.ns)
+			pods := informer.Namespaced[*corev1.Pod](factory, corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{})
+			f.must(factory.Start(ctx))
+			informer.WaitForCacheSync(ctx, factory.Informers()...)
+			config := factory.ClientConfig()
+			config.ContentType = contentType
+			client := kubernetes.NewForConfigOrDie(config).PolicyV1().RESTClient()
+
+			dryRun := []string{metav1.DryRunAll}
+			for _, c := range []struct {
+				reason, pod              string
+				query                    metav1.CreateOptions
+				options                  *metav1.DeleteOptions
+				wantRefused, wantDeleted bool
+			}{
+				{reason: "refused", pod: "protected", wantRefused: true},
+				{reason: "dry run by the query", pod: "free", query: metav1.CreateOptions{DryRun: dryRun}},
+				{reason: "dry run by the deleteOptions", pod: "free", options: &metav1.DeleteOptions{DryRun: dryRun}},
+				{reason: "evicted", pod: "free", wantDeleted: true},
+			} {
+				eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: c.pod}, DeleteOptions: c.options}
+				err := client.Post().AbsPath("/api/v1").Namespace(f.ns).Resource("pods").Name(c.pod).SubResource("eviction").
+					VersionedParams(&c.query, metav1.ParameterCodec).Body(eviction).Do(ctx).Error()
+				if refused := apierrors.IsTooManyRequests(err); refused != c.wantRefused || err != nil && !refused {
+					t.Fatalf("%s: got the error %v, want the eviction refused: %t", c.reason, err, c.wantRefused)
+				}
+				pod, err := pods.Get(cache.NewObjectName(f.ns, c.pod))
+				f.must(err)
+				f.check(c.reason+": the lister shows the pod as deleted", equal(pod.DeletionTimestamp != nil, c.wantDeleted))
+			}
+		})
+	}
+}
+
+func (f *fixture) createRunningPod(name string) {
+	f.Helper()
+	pods := f.kube.CoreV1().Pods(f.ns)
+	pod, err := pods.Create(f.Context(), &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels.Set{"name": name}},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "nginx"}}},
+	}, metav1.CreateOptions{})
+	f.must(err)
+	pod.Status = corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: "True"}}}
+	_, err = pods.UpdateStatus(f.Context(), pod, metav1.UpdateOptions{})
+	f.must(err)
 }

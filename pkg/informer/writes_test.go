@@ -1,12 +1,16 @@
 package informer
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 )
@@ -90,5 +94,167 @@ func TestTransformCannotDropTheDeletionTimestamp(t *testing.T) {
 		if got := w.mustGet("a").DeletionTimestamp.UTC().Year(); got != 2024 {
 			t.Errorf("got a deletionTimestamp in %d, want the API server's, in 2024", got)
 		}
+	})
+}
+
+func TestWriteThatLeavesTheSelectorIsNotFound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("a", "u", 9, validSpec))))
+		w := newWriter(t, server, Options{LabelSelector: "!other"})
+		labeled := strings.Replace(widget("a", "u", 12, validSpec), `"uid"`, `"labels":{"other":""},"uid"`, 1)
+		server.intercept(respondWith(http.StatusOK, labeled, writeRequest))
+
+		w.write(http.MethodPatch, "/a", "{}")
+		w.wantObject("a", notFound)
+		server.send(event("MODIFIED", widget("a", "u", 11, validSpec)))
+		w.wantObject("a", notFound)
+		server.send(event("DELETED", widget("a", "u", 12, validSpec)), event("ADDED", widget("a", "u", 13, validSpec)))
+		w.wantObject("a", "version 13")
+	})
+}
+
+// The ways in which the response to a write gets lost.
+var lostResponses = map[string]func(http.ResponseWriter){
+	"bad gateway":  func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadGateway) },
+	"etcd timeout": func(w http.ResponseWriter) { w.WriteHeader(http.StatusInternalServerError) },
+	"stream reset": func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
+	"half a body": func(w http.ResponseWriter) {
+		fmt.Fprint(w, `{"metadata":`)
+		w.(http.Flusher).Flush()
+		synctest.Wait()
+		panic(http.ErrAbortHandler)
+	},
+}
+
+// loseWrites loses the response to each write, and responds to lists with a status code.
+func loseWrites(lose func(http.ResponseWriter), listCode int) interceptor {
+	return func(w http.ResponseWriter, r *http.Request) bool {
+		switch {
+		case kindOf(r) == writeRequest:
+			lose(w)
+		case kindOf(r) == listRequest && listCode != http.StatusOK:
+			w.WriteHeader(listCode)
+		default:
+			return false
+		}
+		return true
+	}
+}
+
+// The watch delivers nothing.
+func TestWriteOfUnknownOutcomeIsSettledByARead(t *testing.T) {
+	a := widget("a", "u", 9, validSpec)
+	for name, c := range map[string]struct {
+		method, path, body string
+		live               string
+		object, want       string
+	}{
+		"patch":       {http.MethodPatch, "/a", "{}", widgetList(12, widget("a", "u", 11, validSpec)), "a", "version 11"},
+		"status":      {http.MethodPut, "/a/status", "{}", widgetList(12, widget("a", "u", 11, validSpec)), "a", "version 11"},
+		"not applied": {http.MethodPatch, "/a", "{}", widgetList(12, a), "a", "version 9"},
+		"delete":      {http.MethodDelete, "/a", "", widgetList(12), "a", notFound},
+		"create":      {http.MethodPost, "", `{"metadata":{"name":"b"}}`, widgetList(12, widget("b", "v", 11, validSpec)), "b", "version 11"},
+	} {
+		for how, lose := range lostResponses {
+			runInBubble(t, name+"/"+how, func(t *testing.T) {
+				server := newFakeServer(t, firstThen(widgetList(10, a), c.live))
+				w := newWriter(t, server, Options{})
+				server.intercept(loseWrites(lose, http.StatusOK))
+
+				w.write(c.method, c.path, c.body)
+				w.wantObject(c.object, c.want)
+				server.wantRequests(listRequest, 2)
+				read := server.received(listRequest)[1].URL
+				if got, want := read.Query().Get("fieldSelector"), "metadata.name="+c.object; got != want || read.Query().Has("resourceVersion") {
+					t.Errorf("got the read %s, want a consistent one with the field selector %s", read, want)
+				}
+			})
+		}
+	}
+}
+
+func TestUnsettledObjectIsNotTrusted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := widget("b", "v", 8, validSpec)
+		server := newFakeServer(t, firstThen(
+			widgetList(10, widget("a", "u", 9, validSpec), b),
+			widgetList(12, widget("a", "u", 11, validSpec), b),
+		))
+		w := newWriter(t, server, Options{})
+		server.intercept(loseWrites(lostResponses["bad gateway"], http.StatusServiceUnavailable))
+
+		w.write(http.MethodPatch, "/a", "{}")
+		advance(20 * time.Second)
+		w.wantObject("a", "error: get widgets.example.com n/a: a write has failed, and it is not known yet whether it was applied")
+		w.wantObject("b", "version 8")
+
+		server.intercept(nil)
+		advance(5 * time.Second)
+		w.wantObject("a", "version 11")
+	})
+}
+
+func TestRejectedWriteNeedsNoRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("a", "u", 9, validSpec))))
+		w := newWriter(t, server, Options{})
+		for _, code := range []int{http.StatusConflict, http.StatusForbidden, http.StatusTooManyRequests} {
+			server.intercept(respondWith(code, "", writeRequest))
+			w.write(http.MethodDelete, "/a", "")
+		}
+		unreachable := w.factory.ClientConfig()
+		unreachable.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, errConnectionRefused }
+		client, err := rest.HTTPClientFor(unreachable)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.client = client
+		w.write(http.MethodDelete, "/a", "")
+
+		server.wantRequests(writeRequest, 3)
+		server.wantRequests(listRequest, 1)
+		if got := w.mustGet("a").DeletionTimestamp; got != nil {
+			t.Errorf("got the deletionTimestamp %v, want none", got)
+		}
+	})
+}
+
+func TestRefresh(t *testing.T) {
+	for name, c := range map[string]struct {
+		live                    string
+		wantRefresh, wantLister string
+	}{
+		"changed":       {widgetList(12, widget("a", "u", 11, validSpec)), "version 11", "version 11"},
+		"undecodable":   {widgetList(12, widget("a", "u", 11, invalidSpec)), "version 11", "undecodable version 11"},
+		"deleted":       {widgetList(12), notFound, notFound},
+		"created again": {widgetList(12, widget("a", "v", 11, validSpec)), notFound, "version 11"},
+		"no response":   {"<html>", "error", "version 9"},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, firstThen(widgetList(10, widget("a", "u", 9, validSpec)), c.live))
+			w := newWriter(t, server, Options{})
+
+			got := "error"
+			if o, err := w.factory.Refresh(t.Context(), w.mustGet("a")); apierrors.IsNotFound(err) {
+				got = notFound
+			} else if err == nil {
+				got = "version " + o.GetResourceVersion()
+			}
+			if got != c.wantRefresh {
+				t.Errorf("Refresh: got %q, want %q", got, c.wantRefresh)
+			}
+			w.wantObject("a", c.wantLister)
+		})
+	}
+}
+
+func TestRefreshLeavesAnObjectThatIsNotCached(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("a", "u", 9, validSpec))))
+		other := configMap("n", "a", "5")
+		if got, err := newWriter(t, server, Options{}).factory.Refresh(t.Context(), other); got != other || err != nil {
+			t.Errorf("got %v and the error %v, want the same object", got, err)
+		}
+		server.wantRequests(listRequest, 1)
 	})
 }

@@ -8,17 +8,20 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/internalversion"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
 )
@@ -123,6 +126,20 @@ func (c Client) listPage(ctx context.Context, o metav1.ListOptions, decode Decod
 		}
 	})
 	return page, err
+}
+
+// ListOne lists the object with a key, if it matches the selectors, and returns the resourceVersion of that list. Unlike
+// a GET, that needs no other permission than an informer has. It does not retry.
+func (c Client) ListOne(ctx context.Context, key cache.ObjectName, visit func(wire.Raw)) (resourceVersion string, _ error) {
+	byName := fields.OneTermEqualSelector("metadata.name", key.Name).String()
+	c.Namespace, c.FieldSelector = key.Namespace, strings.TrimPrefix(c.FieldSelector+","+byName, ",")
+	body, err := c.get(ctx, metav1.ListOptions{})
+	if err != nil {
+		return "", err
+	}
+	defer body.Close()
+	list, err := wire.ReadList(body, visit)
+	return list.ResourceVersion, err
 }
 
 // ErrCannotWatch means that the resource does not support watches, or that Watch has run out of retries.

@@ -1,0 +1,45 @@
+package assume
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestReadThatStartedBeforeAWriteDoesNotSettleIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u, a := NewUnsettled(), "a"
+		go u.Run(t.Context(), func(context.Context, string) error {
+			time.Sleep(2 * time.Second)
+			return nil
+		})
+		start := time.Now()
+		u.Add(a)
+		time.Sleep(time.Second)
+		<-u.Add(a)
+		if got, want := time.Since(start), 4*time.Second; got != want || u.Has(a) {
+			t.Errorf("got the key settled after %v (still unsettled: %t), want it after two reads, %v", got, u.Has(a), want)
+		}
+	})
+}
+
+func TestKeyThatCannotBeReadHoldsUpNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u, bad, good := NewUnsettled(), "bad", "good"
+		go u.Run(t.Context(), func(_ context.Context, key string) error {
+			if key == bad {
+				return errors.New("refused")
+			}
+			return nil
+		})
+		u.Add(bad)
+		time.Sleep(time.Hour)
+		u.Add(good)
+		time.Sleep(2 * maxReadDelay)
+		if !u.Has(bad) || u.Has(good) {
+			t.Errorf("got bad unsettled: %t, and good unsettled: %t, want only bad", u.Has(bad), u.Has(good))
+		}
+	})
+}
