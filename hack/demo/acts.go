@@ -24,7 +24,7 @@ import (
 )
 
 // idleTimeout is the default of informer.Options.IdleTimeout, which the controller uses.
-const idleTimeout = 90 * time.Second
+const idleTimeout = 30 * time.Second
 
 // legacyWebApp has a duration without a unit, which today's CRD would reject.
 const legacyWebApp = `{"apiVersion": "platform.tejo.dev/v1alpha1", "kind": "WebApp",

@@ -2,7 +2,6 @@ package informer
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -19,8 +18,6 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "the seed of TestChaos; 0 picks a new one")
-
 var chaosNames = []string{"w0", "w1", "w2", "w3", "w4", "w5", "w6", "w7", "w8", "w9"}
 
 // TestChaos creates, deletes, breaks and fixes objects while watches fail. A reader never sees an object go back in
@@ -28,12 +25,7 @@ var chaosNames = []string{"w0", "w1", "w2", "w3", "w4", "w5", "w6", "w7", "w8", 
 //
 // The seed determines the changes and the faults, but neither client-go's jitter nor the order of goroutines.
 func TestChaos(t *testing.T) {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("to repeat: go test ./pkg/informer -run TestChaos -seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(newSeed(t), 0))
 
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newChaosCluster(random)
@@ -269,8 +261,8 @@ func (c *chaosCluster) serveWatch(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.(http.Flusher).Flush()
-	for ; ; version++ {
-		e, ok := c.awaitEventAfter(version, r.Context().Done())
+	for timeout := timeoutOf(r); ; version++ {
+		e, ok := c.awaitEventAfter(version, r.Context().Done(), timeout)
 		if !ok {
 			return
 		}
@@ -289,8 +281,8 @@ func (c *chaosCluster) serveWatch(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// awaitEventAfter returns the next event and uses up its fault, or returns false once done is closed.
-func (c *chaosCluster) awaitEventAfter(version int, done <-chan struct{}) (chaosEvent, bool) {
+// awaitEventAfter returns the next event and uses up its fault, or returns false once the watch ends.
+func (c *chaosCluster) awaitEventAfter(version int, done <-chan struct{}, timeout <-chan time.Time) (chaosEvent, bool) {
 	for {
 		c.mu.Lock()
 		if version < len(c.history) {
@@ -303,6 +295,8 @@ func (c *chaosCluster) awaitEventAfter(version int, done <-chan struct{}) (chaos
 		c.mu.Unlock()
 		select {
 		case <-changed:
+		case <-timeout:
+			return chaosEvent{}, false
 		case <-done:
 			return chaosEvent{}, false
 		}

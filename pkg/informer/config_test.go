@@ -37,7 +37,7 @@ func TestConfigTimeoutAndRateLimiterDoNotApply(t *testing.T) {
 		config.RateLimiter = flowcontrol.NewFakeNeverRateLimiter() // as if other clients had used it up
 		wantListAndWatch(t, server, config)
 
-		advance(time.Minute)
+		advance(idleTimeout / 2)
 		server.wantRequests(watchRequest, 1)
 	})
 }

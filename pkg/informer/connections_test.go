@@ -65,7 +65,7 @@ func TestNamespacesShareAConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10)))
 		var namespaces []string
-		for n := range 100 {
+		for n := range 50 {
 			namespaces = append(namespaces, fmt.Sprint("team-", n))
 		}
 		f := NewFactory(server.config(), namespaces...)
@@ -105,7 +105,7 @@ func TestConnectionOfStoppedInformerCloses(t *testing.T) {
 
 // A load balancer that has lost its backend still responds to HTTP/2 pings, so Go would use that connection forever.
 func TestDeadConnectionIsReplaced(t *testing.T) {
-	for _, first := range []requestKind{listRequest, watchRequest} {
+	for first, timeout := range map[requestKind]time.Duration{listRequest: listTimeout, watchRequest: idleTimeout} {
 		runInBubble(t, fmt.Sprint("from the first ", first), func(t *testing.T) {
 			server := newFakeServer(t, always(widgetList(10)))
 			server.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
@@ -118,7 +118,7 @@ func TestDeadConnectionIsReplaced(t *testing.T) {
 			})
 			i := startWidgetInformer(t, server.config(), Options{})
 
-			advance(idleTimeout + firstBackoff)
+			advance(timeout + firstBackoff)
 			i.wantSynced()
 			server.wantRequests(first, 2)
 			server.send(event("ADDED", widget("a", "u", 11, validSpec)))

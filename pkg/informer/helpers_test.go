@@ -3,7 +3,9 @@ package informer
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"strings"
 	"sync"
@@ -36,7 +38,8 @@ func TestMain(m *testing.M) {
 // The limits that the documentation promises.
 const (
 	maxTextLength = 512
-	idleTimeout   = 90 * time.Second
+	idleTimeout   = 30 * time.Second
+	listTimeout   = 90 * time.Second
 	checkInterval = 5 * time.Minute
 	pollInterval  = 30 * time.Second
 	maxRetryDelay = 30 * time.Second
@@ -49,6 +52,17 @@ const (
 	// checkDuration bounds the time from the start of a consistency check to the relist that it forces.
 	checkDuration = 10*time.Second + firstBackoff
 )
+
+var seedFlag = flag.Uint64("seed", 0, "the seed of the tests with random input; 0 picks a new one")
+
+func newSeed(t *testing.T) uint64 {
+	seed := *seedFlag
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	t.Logf("to repeat: go test ./pkg/informer -run %s -seed %d", t.Name(), seed)
+	return seed
+}
 
 // runInBubble runs a subtest on a fake clock.
 func runInBubble(t *testing.T, name string, test func(*testing.T)) {

@@ -1,41 +1,241 @@
 package informer
 
 import (
+	"fmt"
+	"net/http"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// The connection responds to pings, but the watch delivers nothing, not even bookmarks.
+// The connection responds to pings, but the watch neither delivers nor ends.
 func TestSilentWatchIsReopenedWithoutARelist(t *testing.T) {
 	for name, c := range map[string]struct {
 		options Options
 		timeout time.Duration
 	}{
-		"after 90 seconds by default": {Options{}, 90 * time.Second},
-		"after the IdleTimeout":       {Options{IdleTimeout: 20 * time.Second}, 20 * time.Second},
+		"after 30 seconds by default": {Options{}, 30 * time.Second},
+		"after the IdleTimeout":       {Options{IdleTimeout: 10 * time.Second}, 10 * time.Second},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, always(widgetList(10, widget("a", "u", 9, validSpec))))
 			i := startWidgetInformer(t, server.config(), c.options)
 			advance(c.timeout / 2)
-			server.send(bookmark(11)) // restarts the timeout
+			server.send(bookmark(11), goSilent) // the bookmark restarts the timeout
 
 			advance(c.timeout - time.Millisecond)
 			server.wantRequests(watchRequest, 1)
 			advance(time.Millisecond + firstBackoff) // the first attempt may still pick the closed connection
 			server.wantRequests(watchRequest, 2)
-			advance(c.timeout + firstBackoff)
-			server.wantRequests(watchRequest, 3)
-			for _, r := range server.received(watchRequest)[1:] {
-				if got := r.URL.Query().Get("resourceVersion"); got != "11" {
-					t.Errorf("got a watch from resourceVersion %q, want it to resume at 11", got)
-				}
+			watches := server.received(watchRequest)
+			if got := watches[1].URL.Query().Get("resourceVersion"); got != "11" {
+				t.Errorf("got a watch from resourceVersion %q, want it to resume at 11", got)
 			}
+			if watches[1].RemoteAddr == watches[0].RemoteAddr {
+				t.Error("got the second watch on the connection of the first, want a new one")
+			}
+			i.wantStatusError("")
 
 			server.send(event("ADDED", widget("b", "v", 12, validSpec)))
 			i.wantObject("b", "version 12")
-			i.wantStatusError("")
 			server.wantRequests(listRequest, 1)
 		})
 	}
+}
+
+// startFactory starts an informer for each of several kinds in each of several namespaces.
+func startFactory(t *testing.T, server *fakeServer, kinds, namespaces int) *Factory {
+	var names []string
+	for n := range namespaces {
+		names = append(names, fmt.Sprint("team-", n))
+	}
+	f := NewFactory(server.config(), names...)
+	for n := range kinds {
+		Namespaced[*Widget](f, schema.GroupVersionResource{Group: fmt.Sprint("group", n), Version: "v1", Resource: "widgets"}, Options{})
+	}
+	if err := f.Start(logToTest(t.Context(), t)); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
+	return f
+}
+
+func TestRelistsTakeThePlaceOfSilentWatches(t *testing.T) {
+	t.Parallel()
+	withoutHeaders := func(_ http.ResponseWriter, r *http.Request) bool {
+		if kindOf(r) == watchRequest {
+			<-r.Context().Done()
+		}
+		return false
+	}
+	for name, c := range map[string]struct {
+		kinds, namespaces int
+		fault             interceptor
+		within            time.Duration
+	}{
+		"one informer":           {1, 1, silence, 65 * time.Second},
+		"no response at all":     {1, 1, withoutHeaders, 65 * time.Second},
+		"20 on one connection":   {1, 20, silence, 65 * time.Second},
+		"the same, no responses": {1, 20, withoutHeaders, 65 * time.Second},
+		"60 informers":           {2, 30, silence, 125 * time.Second},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			var version atomic.Int32
+			version.Store(10)
+			server := newFakeServer(t, func(int) string { return widgetList(int(version.Load())) })
+			server.intercept(c.fault)
+			f := startFactory(t, server, c.kinds, c.namespaces)
+			changeAndWant := func(wait time.Duration, wantError string) {
+				t.Helper()
+				want := fmt.Sprint(version.Add(1))
+				advance(wait)
+				for _, i := range f.Informers() {
+					testInformer[*Widget]{i, t}.wantResourceVersion(want)
+					if got := i.Status().Error; (got == "") != (wantError == "") {
+						t.Fatalf("got the status error %q, want one like %q", got, wantError)
+					}
+				}
+			}
+
+			changeAndWant(c.within, missesEvents)
+			for range 2 {
+				changeAndWant(time.Minute, missesEvents)
+			}
+			server.intercept(nil)
+			changeAndWant(time.Minute+2*idleTimeout, "")
+		})
+	}
+}
+
+// The resource is quiet and has no bookmarks, as Events have none.
+func TestCostOfAnIdleHour(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		kinds, namespaces int
+		maxRequests       int
+	}{
+		"20 kinds":       {kinds: 20, namespaces: 1, maxRequests: 3600},
+		"20 namespaces":  {kinds: 1, namespaces: 20, maxRequests: 3600},
+		"200 namespaces": {kinds: 1, namespaces: 200, maxRequests: 15_000},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, always(widgetList(10)))
+			f := startFactory(t, server, c.kinds, c.namespaces)
+			var requests atomic.Int32
+			server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+				if requests.Add(1); kindOf(r) == watchRequest {
+					return false
+				}
+				fmt.Fprint(w, widgetList(10))
+				return true
+			})
+			connections := server.network.lastPort.Load()
+
+			for range 60 {
+				advance(time.Minute)
+				for _, i := range f.Informers() {
+					testInformer[*Widget]{i, t}.wantStatusError("")
+				}
+			}
+			t.Logf("%d requests", requests.Load())
+			if got := int(requests.Load()); got > c.maxRequests {
+				t.Errorf("got %d requests, want at most %d", got, c.maxRequests)
+			}
+			if got := server.network.lastPort.Load() - connections; got > 0 {
+				t.Errorf("got %d new connections, want none", got)
+			}
+			server.wantRequests(listRequest, len(f.Informers()))
+		})
+	}
+}
+
+// A proxy with a short timeout is no fault.
+func TestWatchesThatAProxyEndsEarlyAreNotReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+			if kindOf(r) != watchRequest {
+				return false
+			}
+			w.(http.Flusher).Flush()
+			select {
+			case <-r.Context().Done():
+			case <-time.After(15 * time.Second):
+			}
+			panic(http.ErrAbortHandler)
+		})
+		i := startWidgetInformer(t, server.config(), Options{})
+
+		advance(outage)
+		i.wantStatusError("")
+		server.wantRequests(listRequest, 1)
+	})
+}
+
+// loseEtcd makes the API server behind the connections that are open now lose etcd, or behind all. It keeps its watches
+// alive, and never responds to a consistent read.
+func loseEtcd(server *fakeServer, all bool) (isAffected func(request) bool) {
+	affected := sets.New[string]()
+	for port := range server.network.lastPort.Load() {
+		affected.Insert(loopback(int(port + 1)).String())
+	}
+	server.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+		if kindOf(r) != watchRequest && (all || affected.Has(r.RemoteAddr)) {
+			<-r.Context().Done()
+			return true
+		}
+		return false
+	})
+	return func(r request) bool { return affected.Has(r.RemoteAddr) }
+}
+
+func TestInformersLeaveAServerThatHasLostEtcd(t *testing.T) {
+	for _, namespaces := range []int{1, 200} {
+		runInBubble(t, fmt.Sprint(namespaces, " namespaces"), func(t *testing.T) {
+			server := newFakeServer(t, always(widgetList(10)))
+			f := startFactory(t, server, 1, namespaces)
+			advance(2 * time.Minute) // Go may have opened spare connections at the start, which are closed by now
+			synctest.Wait()
+			isAffected := loseEtcd(server, false)
+
+			advance(100 * time.Second)
+			latest := map[string]request{}
+			for _, r := range server.received(watchRequest) {
+				latest[r.URL.Path] = r
+			}
+			for path, r := range latest {
+				if isAffected(r) {
+					t.Fatalf("got the watch of %s still on the server that has lost etcd, want it on another", path)
+				}
+			}
+			for _, i := range f.Informers() {
+				testInformer[*Widget]{i, t}.wantStatusError("")
+			}
+		})
+	}
+}
+
+func TestServerWithoutEtcdIsReportedIfThereIsNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		i := startWidgetInformer(t, server.config(), Options{})
+		loseEtcd(server, true)
+
+		advance(95 * time.Second)
+		i.wantStatusError("the API server serves no consistent read: no response within 10s")
+		for range outage / time.Second {
+			advance(time.Second)
+			if i.Status().Error == "" {
+				t.Fatal("got no status error, want one for as long as etcd is lost")
+			}
+		}
+
+		server.intercept(nil)
+		advance(2*listTimeout + idleTimeout) // a request from before may still hang
+		i.wantStatusError("")
+	})
 }

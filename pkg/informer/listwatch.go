@@ -1,10 +1,8 @@
 package informer
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"io"
 	"net/http"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -24,17 +22,17 @@ import (
 //
 // When a watch ends, the Reflector opens the next one at the last resourceVersion. When one fails, it relists.
 type listWatch struct {
-	client    apiserver.Client
+	spec      *spec
 	decoder   *decoder
 	tracker   *staleness.Tracker
 	delivered delivered
 }
 
-func newListWatch(s *spec, tracker *staleness.Tracker) *listWatch {
+func newListWatch(s *spec) *listWatch {
 	return &listWatch{
-		client:    s.client(),
+		spec:      s,
 		decoder:   &decoder{spec: s},
-		tracker:   tracker,
+		tracker:   staleness.NewTracker(s.options.Optional),
 		delivered: delivered{resource: s.String(), items: map[cache.ObjectName]Object{}},
 	}
 }
@@ -47,11 +45,14 @@ func (l *listWatch) ListWithContext(ctx context.Context, _ metav1.ListOptions) (
 		}
 		return nil
 	}
-	list, err := l.client.List(ctx, 0, decode, func(err error) { l.tracker.RecordRequest(ctx, err) })
+	l.tracker.StartList(ctx)
+	list, err := l.spec.client().List(ctx, 0, decode, func(err error) {
+		l.tracker.RecordError(ctx, err)
+	})
 	if err != nil {
 		return nil, err
 	}
-	l.tracker.RecordList()
+	l.tracker.RecordList(list.ResourceVersion)
 	l.delivered.replace(ctx, list.Items)
 	return list, nil
 }
@@ -62,33 +63,50 @@ func (l *listWatch) WatchWithContext(ctx context.Context, o metav1.ListOptions) 
 	if err != nil {
 		return nil, err
 	}
-	body, err := l.client.Watch(ctx, o, func(err error) { l.tracker.RecordRequest(ctx, err) })
-	if errors.Is(err, apiserver.ErrCannotWatch) {
-		// Lists may work where watches do not, and etcd may have been restored during a long outage.
-		return nil, staleness.ErrNeedsRelist
+	idleTimeout := l.spec.idleTimeout()
+	if l.tracker.Snapshot().FailedWatches > 0 {
+		idleTimeout = min(idleTimeout, staleness.PollInterval) // or this watch would hold up the relist, should it fail too
 	}
+	w, err := l.spec.client().Watch(ctx, o, idleTimeout, func(err error) { l.tracker.RecordError(ctx, err) })
 	if err != nil {
-		return nil, err
+		return l.handleWatchError(ctx, err)
 	}
-	l.tracker.RecordRequest(ctx, nil)
-	events := &eventDecoder{ctx: ctx, source: l, body: body, reader: bufio.NewReader(body)}
+	l.tracker.RecordOpenWatch()
+	events := &eventDecoder{ctx: ctx, source: l, watch: w}
 	reporter := apierrors.NewClientErrorReporter(http.StatusInternalServerError, http.MethodGet, "ClientWatchDecoding")
 	return watch.NewStreamWatcherWithLogger(klog.FromContext(ctx), events, reporter), nil
+}
+
+// handleWatchError returns what the Reflector gets for a watch that could not be opened.
+func (l *listWatch) handleWatchError(ctx context.Context, err error) (watch.Interface, error) {
+	switch {
+	case ctx.Err() != nil: // a relist has become due
+		return nil, staleness.ErrNeedsRelist
+	case apierrors.IsMethodNotSupported(err): // the Reflector polls such a resource, and that is no fault
+		return nil, staleness.ErrNeedsRelist
+	case apierrors.IsTooManyRequests(err): // the Reflector backs off and retries; a relist would add to the load
+		return nil, err
+	}
+	l.tracker.RecordFailedWatch()
+	switch {
+	case errors.Is(err, apiserver.ErrNoResponse): // like any other silent watch
+		return watch.NewEmptyWatch(), nil
+	case errors.Is(err, apiserver.ErrCannotConnect): // lists may work, and etcd may have been restored during a long outage
+		return nil, staleness.ErrNeedsRelist
+	}
+	return nil, err
 }
 
 // eventDecoder is the watch.Decoder of one watch.
 type eventDecoder struct {
 	ctx    context.Context
 	source *listWatch
-	body   io.Closer
-	reader *bufio.Reader
+	watch  *apiserver.Watch
 }
-
-func (d *eventDecoder) Close() { d.body.Close() }
 
 func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	l := d.source
-	eventType, raw, err := wire.ReadEvent(d.reader)
+	eventType, raw, err := d.watch.Next()
 	if err != nil {
 		return "", nil, err // after an EOF within an event, the next watch delivers it again
 	}
@@ -96,12 +114,12 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 		status := &metav1.Status{}
 		err := raw.Unmarshal(status)
 		if status.Code != http.StatusGone { // which is the routine request for a relist
-			l.tracker.RecordRequest(d.ctx, apierrors.FromObject(status))
+			l.tracker.RecordError(d.ctx, apierrors.FromObject(status))
 		}
 		return watch.Error, status, err
 	}
 
-	l.tracker.RecordEvent()
+	l.tracker.RecordActivity()
 	o := l.decoder.decode(raw)
 	if eventType == watch.Bookmark || !l.decoder.inShard(o) {
 		return watch.Bookmark, o, nil // advances the resourceVersion, and stores nothing
@@ -111,10 +129,21 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	return eventType, o, nil
 }
 
-// listIdentities is the list of a consistency check. It asks for one page, because older API servers read further ones
-// from etcd, and keeps only each Identity, because other metadata can be hundreds of kilobytes.
+// Close is called once, before the Reflector continues.
+func (d *eventDecoder) Close() {
+	switch worked := d.watch.Close(); {
+	case d.ctx.Err() != nil: // this process has ended it
+	case worked:
+		d.source.tracker.RecordActivity()
+	default:
+		d.source.tracker.RecordFailedWatch()
+	}
+}
+
+// listIdentities is a staleness.ListFunc. It asks for one page, because older API servers read further ones from etcd,
+// and keeps only each Identity, because other metadata can be hundreds of kilobytes.
 func (l *listWatch) listIdentities(ctx context.Context, expected int) (*internalversion.List, error) {
-	s := *l.decoder.spec
+	s := *l.spec
 	s.objectType = metadataType
 	metadata := decoder{spec: &s}
 	decode := func(raw wire.Raw) runtime.Object {
@@ -123,8 +152,14 @@ func (l *listWatch) listIdentities(ctx context.Context, expected int) (*internal
 		}
 		return nil
 	}
+	ctx, giveUp := context.WithCancel(ctx)
+	defer giveUp()
 	return s.client().List(ctx, expected, decode, func(err error) {
-		klog.FromContext(ctx).V(2).Info("Cannot list for the consistency check", "err", err)
+		if s.isNotInstalled(err) {
+			giveUp()
+		} else if ctx.Err() == nil {
+			klog.FromContext(ctx).Error(err, "Cannot list for the consistency check")
+		}
 	})
 }
 
@@ -133,3 +168,7 @@ func (l *listWatch) listIdentities(ctx context.Context, expected int) (*internal
 type withoutWatchList struct{ *cache.ListWatch }
 
 func (withoutWatchList) IsWatchListSemanticsUnSupported() bool { return true }
+
+func toListWatch(lw cache.ListerWatcherWithContext) *cache.ListWatch {
+	return &cache.ListWatch{ListWithContextFunc: lw.ListWithContext, WatchFuncWithContext: lw.WatchWithContext}
+}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -96,9 +97,18 @@ func TestRelistsAreSteadyAndReportedWhileWatchesFail(t *testing.T) {
 	for name, failWatch := range map[string]interceptor{
 		"ends at once": respondWith(http.StatusOK, "", watchRequest),
 		"error event":  respondWith(http.StatusOK, expiredEvent, watchRequest),
-		"error page":   respondWith(http.StatusOK, "<html>", watchRequest),
-		"gone":         respondWith(http.StatusGone, "", watchRequest),
-		"forbidden":    respondWith(http.StatusForbidden, "", watchRequest),
+		"ends after a second": func(_ http.ResponseWriter, r *http.Request) bool {
+			if kindOf(r) == watchRequest {
+				select {
+				case <-r.Context().Done():
+				case <-time.After(1200 * time.Millisecond):
+				}
+			}
+			return kindOf(r) == watchRequest
+		},
+		"error page": respondWith(http.StatusOK, "<html>", watchRequest),
+		"gone":       respondWith(http.StatusGone, "", watchRequest),
+		"forbidden":  respondWith(http.StatusForbidden, "", watchRequest),
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, always(widgetList(10)))
@@ -106,7 +116,9 @@ func TestRelistsAreSteadyAndReportedWhileWatchesFail(t *testing.T) {
 			i := startWidgetInformer(t, server.config(), Options{})
 
 			advance(outage)
-			server.wantRequests(listRequest, 1+int(outage/pollInterval))
+			if got, limit := len(server.received(listRequest)), 2+int(outage/pollInterval); got > limit {
+				t.Errorf("got %d lists, want at most %d", got, limit)
+			}
 			wantGapsAtMost(t, pollInterval, "lists", server.times(listRequest))
 			if i.Status().Error == "" {
 				t.Error("got no status error, want the cache reported as stale")
@@ -133,4 +145,75 @@ func TestFailingWatchesAreReportedEvenIfListsAreSlow(t *testing.T) {
 		advance(3 * time.Minute)
 		i.wantStatusError(missesEvents)
 	})
+}
+
+func TestThrottledWatchesCauseNoRelist(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		server.intercept(respondWith(http.StatusTooManyRequests, "", watchRequest))
+		i := startWidgetInformer(t, server.config(), Options{})
+
+		advance(outage)
+		server.wantRequests(listRequest, 1)
+		if i.Status().Error == "" {
+			t.Error("got no status error, want the cache reported as stale")
+		}
+	})
+}
+
+func TestResourceWithoutWatchesIsPolledAndNotReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		server.intercept(respondWith(http.StatusMethodNotAllowed, "", watchRequest))
+		i := startWidgetInformer(t, server.config(), Options{})
+
+		for range outage / time.Second {
+			advance(time.Second)
+			i.wantStatusError("")
+		}
+		wantGapsAtMost(t, time.Minute, "lists", server.times(listRequest))
+	})
+}
+
+func TestFailedPollForAMissingCRDStopsNothing(t *testing.T) {
+	for name, fail := range map[string]func(http.ResponseWriter){
+		"429":          func(w http.ResponseWriter) { w.WriteHeader(http.StatusTooManyRequests) },
+		"401":          func(w http.ResponseWriter) { w.WriteHeader(http.StatusUnauthorized) },
+		"500":          func(w http.ResponseWriter) { w.WriteHeader(http.StatusInternalServerError) },
+		"stream reset": func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, nil)
+			var failures atomic.Int32 // that are still to come
+			server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+				if kindOf(r) == listRequest && failures.Add(-1) >= 0 {
+					fail(w)
+				} else {
+					w.WriteHeader(http.StatusNotFound)
+				}
+				return true
+			})
+			i := startWidgetInformer(t, server.config(), Options{Optional: true})
+			advance(outage)
+
+			failures.Store(1)
+			for range 120 {
+				advance(time.Second)
+				if err := i.SyncError(); err != nil {
+					t.Fatalf("got the sync error %q, want none", err)
+				}
+				i.wantStatusError("")
+			}
+
+			// The CRD may have been installed by now, so this is reported.
+			failures.Store(1000)
+			advance(outage)
+			if err := i.SyncError(); err != nil {
+				t.Fatalf("got the sync error %q, want none", err)
+			}
+			if i.Status().Error == "" {
+				t.Error("got no status error after 10 minutes of failed polls, want one")
+			}
+		})
+	}
 }

@@ -1,13 +1,20 @@
-// Package apiserver sends LIST and WATCH requests. It paginates, retries, and ends requests that deliver nothing. It
-// knows nothing of Go types or of caches.
+// Package apiserver answers one question: how do I get a response, and when do I give up on a connection? It sends LIST
+// and WATCH requests, and knows nothing of Go types or of caches.
+//
+// # Contract
+//
+//   - Every list is a consistent read. [Client.List] returns a complete one, and retries until it has.
+//   - No request waits forever. A list may deliver nothing for 90 seconds, and a watch for its idle timeout. The
+//     connection is closed then, so the next request gets a new one.
+//   - A healthy watch ends before its idle timeout, however quiet the resource is.
+//   - While [Client.RunProbes] runs, a connection to an API server that has lost etcd is closed within 95 seconds, and
+//     [Connection.Err] reports it until a consistent read succeeds.
 package apiserver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
-	"net/http"
 	"strings"
 	"time"
 
@@ -16,11 +23,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
@@ -41,29 +44,9 @@ const (
 	maxRetryDelay  = 15 * time.Second
 )
 
-// Connect returns a REST client with a connection of its own, which it closes if a request stays idle for the timeout.
-func Connect(config *rest.Config, version schema.GroupVersion, idleTimeout time.Duration) (*rest.RESTClient, error) {
-	config = rest.CopyConfig(config)
-	config.GroupVersion = &version
-	config.APIPath = dynamic.LegacyAPIPathResolverFunc(version.WithKind(""))
-	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion() // decodes only error responses
-	config.UserAgent = cmp.Or(config.UserAgent, rest.DefaultKubernetesUserAgent())
-	config.Timeout, config.RateLimiter, config.QPS = 0, nil, -1 // watches are long, and must not wait behind writes
-	if config.Proxy == nil {
-		// client-go shares connections between equal configs, unless they set Proxy. We may have to close ours.
-		config.Proxy = http.ProxyFromEnvironment
-	}
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
-			return roundTripUntilIdle(next, r, idleTimeout)
-		})
-	})
-	return rest.RESTClientFor(config)
-}
-
 // Client lists and watches one resource. It has no state.
 type Client struct {
-	REST                                        *rest.RESTClient // from Connect
+	Connection                                  *Connection
 	Resource, Namespace                         string
 	LabelSelector, FieldSelector, ShardSelector string
 	Protobuf, MetadataOnly                      bool // the default is whole objects in JSON
@@ -114,7 +97,7 @@ func (c Client) List(ctx context.Context, expected int, decode DecodeFunc,
 // listPage returns one page, or with an error the items that arrived before it.
 func (c Client) listPage(ctx context.Context, o metav1.ListOptions, decode DecodeFunc) (internalversion.List, error) {
 	var page internalversion.List
-	body, err := c.get(ctx, o)
+	body, err := c.openList(ctx, o)
 	if err != nil {
 		return page, err
 	}
@@ -133,7 +116,7 @@ func (c Client) listPage(ctx context.Context, o metav1.ListOptions, decode Decod
 func (c Client) ListOne(ctx context.Context, key cache.ObjectName, visit func(wire.Raw)) (resourceVersion string, _ error) {
 	byName := fields.OneTermEqualSelector("metadata.name", key.Name).String()
 	c.Namespace, c.FieldSelector = key.Namespace, strings.TrimPrefix(c.FieldSelector+","+byName, ",")
-	body, err := c.get(ctx, metav1.ListOptions{})
+	body, err := c.openList(ctx, metav1.ListOptions{})
 	if err != nil {
 		return "", err
 	}
@@ -142,27 +125,28 @@ func (c Client) ListOne(ctx context.Context, key cache.ObjectName, visit func(wi
 	return list.ResourceVersion, err
 }
 
-// ErrCannotWatch means that the resource does not support watches, or that Watch has run out of retries.
-var ErrCannotWatch = errors.New("cannot open a watch")
-
-// Watch opens a watch, to be read with wire.ReadEvent. It calls onError for every failed request, and retries
-// connection errors for up to 30 seconds.
-func (c Client) Watch(ctx context.Context, o metav1.ListOptions, onError func(error)) (io.ReadCloser, error) {
-	o.Watch = true
-	for delay := baseRetryDelay; delay <= maxRetryDelay; delay *= 2 {
-		body, err := c.get(ctx, o)
-		if err == nil {
-			return body, nil
-		}
-		if apierrors.IsMethodNotSupported(err) {
-			break
-		}
-		onError(err)
-		if isAPIError(err) || !sleep(ctx, wait.Jitter(delay, 1)) {
-			return nil, err
-		}
+// openList sends one LIST request.
+func (c Client) openList(ctx context.Context, o metav1.ListOptions) (io.ReadCloser, error) {
+	ctx, idle := startIdleTimer(ctx, responseTimeout, (*idleTimer).closeConn)
+	body, err := idle.guard(c.get(ctx, o))
+	if err != nil {
+		return nil, err
 	}
-	return nil, ErrCannotWatch
+	return listBody{body, c.Connection}, nil
+}
+
+// listBody postpones probes for as long as it delivers. One that failed behind a large list would also end that list.
+type listBody struct {
+	io.ReadCloser
+	connection *Connection
+}
+
+func (b listBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if n > 0 {
+		b.connection.recordRead()
+	}
+	return n, err
 }
 
 // get sends one LIST or WATCH request.
@@ -182,7 +166,7 @@ func (c Client) get(ctx context.Context, o metav1.ListOptions) (io.ReadCloser, e
 		accept = runtime.ContentTypeProtobuf + "," + accept
 	}
 	// The callers retry. client-go would wait for as long as a Retry-After header says, and report nothing.
-	return c.REST.Get().Namespace(c.Namespace).Resource(c.Resource).MaxRetries(0).
+	return c.Connection.rest.Get().Namespace(c.Namespace).Resource(c.Resource).MaxRetries(0).
 		SetHeader("Accept", accept).VersionedParams(&o, metav1.ParameterCodec).Stream(ctx)
 }
 

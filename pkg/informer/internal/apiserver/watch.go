@@ -1,0 +1,99 @@
+package apiserver
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/apimachinery/pkg/watch"
+
+	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
+)
+
+const (
+	// minWatchDuration is how long a watch without events must last to show that watches work.
+	minWatchDuration = 2 * time.Second
+	// minIdleTimeout leaves room for a watch of minWatchDuration. The API server counts in whole seconds.
+	minIdleTimeout = minWatchDuration + time.Second
+)
+
+var (
+	// ErrNoResponse means that a watch was silent before it had even begun.
+	ErrNoResponse = errors.New("no response to a watch")
+	// ErrCannotConnect means that Client.Watch has run out of retries.
+	ErrCannotConnect = errors.New("cannot open a watch")
+)
+
+// Watch is an open watch. Next is for one goroutine; the other methods are safe for concurrent use.
+type Watch struct {
+	body      io.Closer
+	reader    *bufio.Reader
+	start     time.Time
+	delivered atomic.Bool
+
+	connection   *Connection
+	closedBefore int64 // connection.closedForSilence, before the request
+}
+
+// Watch opens a watch, which the API server is asked to end just before the idle timeout. So even the watch of a quiet
+// resource shows within that time whether it works.
+//
+// Watch calls onError for every failed request, unless the resource does not support watches. It retries connection
+// errors for up to 30 seconds.
+func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout time.Duration, onError func(error)) (*Watch, error) {
+	idleTimeout = max(idleTimeout, minIdleTimeout)
+	o.Watch, o.TimeoutSeconds = true, new(timeoutSeconds(idleTimeout))
+	w := &Watch{connection: c.Connection, closedBefore: c.Connection.closedForSilence.Load()}
+	for delay := baseRetryDelay; delay <= maxRetryDelay; delay *= 2 {
+		w.start = time.Now()
+		requestCtx, idle := startIdleTimer(ctx, idleTimeout, c.Connection.closeSilent)
+		body, err := idle.guard(c.get(requestCtx, o))
+		if err == nil {
+			w.body, w.reader = body, bufio.NewReader(watchBody{body})
+			return w, nil
+		}
+		if apierrors.IsMethodNotSupported(err) {
+			return nil, err
+		}
+		onError(err)
+		if w.wasSilent() {
+			return nil, ErrNoResponse
+		}
+		if isAPIError(err) || !sleep(ctx, wait.Jitter(delay, 1)) {
+			return nil, err
+		}
+	}
+	return nil, ErrCannotConnect
+}
+
+// timeoutSeconds is 27 or 28 for an idle timeout of 30 seconds. It varies, so that informers do not stay in step.
+func timeoutSeconds(idleTimeout time.Duration) int64 {
+	longest, jitter := (idleTimeout-idleTimeout/15)/time.Second, idleTimeout/30/time.Second
+	return int64(longest - rand.N(jitter+1))
+}
+
+// Next returns the next event, or io.EOF however the watch has ended. Any other error means that the response is no watch.
+func (w *Watch) Next() (watch.EventType, wire.Raw, error) {
+	eventType, raw, err := wire.ReadEvent(w.reader)
+	if err == nil && eventType != watch.Error {
+		w.delivered.Store(true)
+	}
+	return eventType, raw, err
+}
+
+// Close ends the watch, and reports whether it has worked: it has not gone silent, and it has either delivered
+// something or stayed open for a while.
+func (w *Watch) Close() (worked bool) {
+	w.body.Close()
+	return !w.wasSilent() && (w.delivered.Load() || time.Since(w.start) >= minWatchDuration)
+}
+
+// wasSilent is also true if another watch was: closing their connection has ended this one before it could tell.
+func (w *Watch) wasSilent() bool { return w.connection.closedForSilence.Load() != w.closedBefore }
