@@ -199,6 +199,7 @@ func TestInformersLeaveAServerThatHasLostEtcd(t *testing.T) {
 			server := newFakeServer(t, always(widgetList(10)))
 			f := startFactory(t, server, 1, namespaces)
 			advance(2 * time.Minute) // Go may have opened spare connections at the start, which are closed by now
+			f.Confirm()              // the worst moment is just after a consistent read
 			synctest.Wait()
 			isAffected := loseEtcd(server, false)
 

@@ -199,18 +199,14 @@ func TestFailedPollForAMissingCRDStopsNothing(t *testing.T) {
 			failures.Store(1)
 			for range 120 {
 				advance(time.Second)
-				if err := i.SyncError(); err != nil {
-					t.Fatalf("got the sync error %q, want none", err)
-				}
+				i.wantConfirmed(true)
 				i.wantStatusError("")
 			}
 
 			// The CRD may have been installed by now, so this is reported.
 			failures.Store(1000)
 			advance(outage)
-			if err := i.SyncError(); err != nil {
-				t.Fatalf("got the sync error %q, want none", err)
-			}
+			i.wantConfirmed(true)
 			if i.Status().Error == "" {
 				t.Error("got no status error after 10 minutes of failed polls, want one")
 			}

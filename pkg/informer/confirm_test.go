@@ -1,0 +1,172 @@
+package informer
+
+import (
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func (i testInformer[T]) wantConfirmed(want bool) {
+	i.t.Helper()
+	if err := i.SyncError(); (err == nil) != want {
+		i.t.Fatalf("got the sync error %v, want the cache confirmed: %t", err, want)
+	}
+}
+
+// The list is far ahead of the cache, because other resources share its resourceVersions.
+func TestQuietCacheIsConfirmedByOneList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := widget("a", "u", 9, validSpec)
+		server := newFakeServer(t, firstThen(widgetList(10, a), widgetList(500, a)))
+		i := startWidgetInformer(t, server.config(), Options{})
+
+		i.Confirm()
+		synctest.Wait()
+		i.wantConfirmed(true)
+		server.wantRequests(metadataListRequest, 1)
+		server.wantRequests(listRequest, 1)
+	})
+}
+
+func TestFirstListNeedsNoConfirmation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		i := newTestInformer[*Widget](t, server.config(), widgets, Options{})
+		i.Confirm()
+		i.start()
+		i.wantConfirmed(true)
+		server.wantRequests(metadataListRequest, 0)
+	})
+}
+
+func TestCacheThatIsBehindIsRelistedBeforeItIsConfirmed(t *testing.T) {
+	a := widget("a", "u", 9, validSpec)
+	for name, c := range map[string]struct {
+		live, object, want string
+	}{
+		"changed":       {widgetList(14, widget("a", "u", 11, validSpec)), "a", "version 11"},
+		"created":       {widgetList(14, a, widget("b", "v", 11, validSpec)), "b", "version 11"},
+		"deleted":       {widgetList(14), "a", notFound},
+		"etcd restored": {widgetList(6, widget("a", "u", 5, validSpec)), "a", "version 5"},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, firstThen(widgetList(10, a), c.live))
+			i := startWidgetInformer(t, server.config(), Options{})
+			server.send(bookmark(20)) // a watch that has lost an event reaches any resourceVersion
+
+			i.Confirm()
+			advance(time.Second)
+			i.wantConfirmed(false)
+			advance(firstBackoff)
+			i.wantConfirmed(true)
+			i.wantObject(c.object, c.want)
+		})
+	}
+}
+
+func TestLateEventConfirmsWithoutARelist(t *testing.T) {
+	for name, version := range map[string]int{"the listed version": 11, "a newer one": 15} {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, firstThen(
+				widgetList(10, widget("a", "u", 9, validSpec)),
+				widgetList(14, widget("a", "u", 11, validSpec)),
+			))
+			i := startWidgetInformer(t, server.config(), Options{})
+
+			i.Confirm()
+			server.send(event("MODIFIED", widget("a", "u", 10, validSpec)))
+			advance(time.Second / 2)
+			i.wantConfirmed(false)
+			server.send(event("MODIFIED", widget("a", "u", version, validSpec)))
+			advance(time.Second / 10)
+			i.wantConfirmed(true)
+			advance(time.Minute)
+			server.wantRequests(listRequest, 1)
+		})
+	}
+}
+
+// No comparison can succeed: each list has another object, and no watch delivers anything.
+func TestRelistConfirmsABusyCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, func(n int) string { return widgetList(10+n, widget(strings.Repeat("a", n), "u", 10+n, validSpec)) })
+		server.intercept(silence)
+		i := startWidgetInformer(t, server.config(), Options{})
+
+		i.Confirm()
+		advance(time.Second + firstBackoff)
+		i.wantConfirmed(true)
+		i.wantResourceVersion("13")
+	})
+}
+
+func TestListFromBeforeTheCallConfirmsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old, current := widgetList(10, widget("a", "u", 9, validSpec)), widgetList(14, widget("a", "u", 11, validSpec))
+		server := newFakeServer(t, func(n int) string {
+			if n > 2 {
+				return current
+			}
+			time.Sleep(time.Duration(n-1) * 20 * time.Second) // the second list is slow
+			return old
+		})
+		i := startWidgetInformer(t, server.config(), Options{})
+		server.expireWatch()
+
+		i.Confirm()
+		for i.SyncError() != nil {
+			advance(10 * time.Millisecond)
+		}
+		i.wantObject("a", "version 11")
+	})
+}
+
+func TestNoTimeoutWaivesAConfirmation(t *testing.T) {
+	for _, failing := range []requestKind{metadataListRequest, listRequest} {
+		runInBubble(t, "while each "+string(failing)+" fails", func(t *testing.T) {
+			server := newFakeServer(t, firstThen(widgetList(10), widgetList(14, widget("a", "u", 11, validSpec))))
+			i := startWidgetInformer(t, server.config(), Options{})
+			server.intercept(respondWith(http.StatusServiceUnavailable, "", failing))
+
+			i.Confirm()
+			advance(time.Hour)
+			i.wantConfirmed(false)
+			if got, want := i.Status().Error, "not confirmed by a consistent read yet"; !strings.HasPrefix(got, want) {
+				t.Errorf("got the status error %q, want %q", got, want)
+			}
+			if got := i.describe("a"); got == notFound {
+				t.Error("got NotFound for an object that the cache lacks, want another error")
+			}
+
+			server.intercept(nil)
+			advance(maxRetryDelay + time.Second + firstBackoff)
+			i.wantConfirmed(true)
+			i.wantObject("a", "version 11")
+		})
+	}
+}
+
+func TestOptionalResourceIsConfirmedOnlyAsItIsNow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		var installed atomic.Bool
+		notServed := respondWith(http.StatusNotFound, "", listRequest, metadataListRequest, probeRequest)
+		server.intercept(func(w http.ResponseWriter, r *http.Request) bool { return !installed.Load() && notServed(w, r) })
+		i := startWidgetInformer(t, server.config(), Options{Optional: true})
+
+		i.Confirm()
+		synctest.Wait()
+		i.wantConfirmed(true)
+
+		installed.Store(true)
+		i.Confirm()
+		synctest.Wait()
+		i.wantConfirmed(false)
+		advance(firstBackoff + time.Second)
+		i.wantConfirmed(true)
+		i.wantSynced()
+	})
+}
