@@ -3,9 +3,13 @@ package informer
 import (
 	"context"
 	"math/rand/v2"
+	"net/http"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -62,5 +66,46 @@ func TestRecoveryFromPassingFaultsIsAsFastAsClientGo(t *testing.T) {
 	// Both have the Reflector's backoff, whose jitter makes the sums differ by a few percent.
 	if got, limit := waited[ours], waited[clientGo]*5/4; got == 0 || got > limit {
 		t.Errorf("got no watch for %v in all, want at most %v, as client-go had none for %v", got, limit, waited[clientGo])
+	}
+}
+
+// An operator may exit from this handler, to make missing permissions or a missing CRD obvious.
+func TestWatchErrorHandlerIsCalledAsInClientGo(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault interceptor
+		want  func(error) bool // nil for no call
+	}{
+		"list forbidden":  {respondWith(http.StatusForbidden, "", listRequest), apierrors.IsForbidden},
+		"list not found":  {respondWith(http.StatusNotFound, "", listRequest), apierrors.IsNotFound},
+		"list fails":      {respondWith(http.StatusInternalServerError, "", listRequest), apierrors.IsInternalError},
+		"watch forbidden": {respondWith(http.StatusForbidden, "", watchRequest), apierrors.IsForbidden},
+		"watch throttled": {respondWith(http.StatusTooManyRequests, "", watchRequest), nil},
+		"watches silent":  {silence, nil},
+	} {
+		for _, library := range []string{ours, clientGo} {
+			runInBubble(t, name+"/"+library, func(t *testing.T) {
+				server := newFakeServer(t, always(widgetList(10)))
+				server.intercept(c.fault)
+				i := newInformerOf(t, library, server)
+				var calls atomic.Int32
+				err := i.SetWatchErrorHandler(func(r *cache.Reflector, err error) {
+					calls.Add(1)
+					cache.DefaultWatchErrorHandler(logToTest(t.Context(), t), r, err)
+					if c.want == nil || !c.want(err) {
+						t.Errorf("got a call with the error %q, want none with that", err)
+					}
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				go i.RunWithContext(logToTest(t.Context(), t))
+
+				synctest.Wait()
+				if c.want != nil && calls.Load() == 0 {
+					t.Error("got no call, want one for the first failure")
+				}
+				advance(3 * time.Minute)
+			})
+		}
 	}
 }

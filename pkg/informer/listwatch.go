@@ -26,6 +26,8 @@ type listWatch struct {
 	decoder   *decoder
 	tracker   *staleness.Tracker
 	delivered delivered
+	// onListError, if set, is called for each failed list request. The Reflector does not learn of those.
+	onListError func(context.Context, error)
 }
 
 func newListWatch(s *spec) *listWatch {
@@ -48,6 +50,9 @@ func (l *listWatch) ListWithContext(ctx context.Context, _ metav1.ListOptions) (
 	l.tracker.StartList(ctx)
 	list, err := l.spec.client().List(ctx, 0, decode, func(err error) {
 		l.tracker.RecordError(ctx, err)
+		if l.onListError != nil && ctx.Err() == nil {
+			l.onListError(ctx, err)
+		}
 	})
 	if err != nil {
 		return nil, err
