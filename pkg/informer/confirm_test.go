@@ -165,8 +165,25 @@ func TestOptionalResourceIsConfirmedOnlyAsItIsNow(t *testing.T) {
 		i.Confirm()
 		synctest.Wait()
 		i.wantConfirmed(false)
-		advance(firstBackoff + time.Second)
+		advance(2*firstBackoff + time.Second)
 		i.wantConfirmed(true)
 		i.wantSynced()
+	})
+}
+
+// The cache equals the list, but its late watch has yet to deliver an object that was created and deleted before.
+func TestConfirmedCacheDoesNotReplayADeletedObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, firstThen(widgetList(10), widgetList(14)))
+		i := startWidgetInformer(t, server.config(), Options{})
+		events := i.recordEvents()
+		i.Confirm()
+		synctest.Wait()
+		i.wantConfirmed(true)
+
+		server.send(event("ADDED", widget("a", "u", 11, validSpec)), event("MODIFIED", widget("a", "u", 12, validSpec)))
+		i.wantObject("a", notFound)
+		server.send(event("DELETED", widget("a", "u", 14, validSpec)), event("ADDED", widget("b", "v", 15, validSpec)))
+		events.want("add b")
 	})
 }

@@ -63,3 +63,9 @@ func (d *delivered) reuse(o Object) Object {
 	}
 	return o
 }
+
+func (d *delivered) has(key cache.ObjectName) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.items[key] != nil
+}

@@ -126,7 +126,7 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 
 	l.tracker.RecordActivity()
 	o := l.decoder.decode(raw)
-	if eventType == watch.Bookmark || !l.decoder.inShard(o) {
+	if eventType == watch.Bookmark || !l.decoder.inShard(o) || l.isKnownToBeGone(o) {
 		return watch.Bookmark, o, nil // advances the resourceVersion, and stores nothing
 	}
 	o = l.decoder.transform(o, raw)
@@ -143,6 +143,11 @@ func (d *eventDecoder) Close() {
 	default:
 		d.source.tracker.RecordFailedWatch()
 	}
+}
+
+// isKnownToBeGone reports whether a confirmation has found an object absent after this version of it.
+func (l *listWatch) isKnownToBeGone(o Object) bool {
+	return l.tracker.PredatesConfirmation(o.GetResourceVersion()) && !l.delivered.has(cache.MetaObjectToName(o))
 }
 
 // listIdentities is a staleness.ListFunc. It asks for one page, because older API servers read further ones from etcd,

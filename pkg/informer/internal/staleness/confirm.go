@@ -2,14 +2,11 @@ package staleness
 
 import (
 	"context"
-	"maps"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 )
 
@@ -53,27 +50,26 @@ func (c *Checker) confirm(ctx context.Context) bool {
 	if err != nil {
 		return ctx.Err() == nil && apierrors.IsNotFound(err) // an optional resource that is not served has nothing to miss
 	}
-	listed := versionsOf(live.Items)
 
-	behind := versionsOf(c.store.List()).differentFrom(listed)
+	listed := versionsOf(live.Items)
 	hasCaughtUp := func() bool {
-		maps.DeleteFunc(behind, func(key cache.ObjectName, _ string) bool {
-			now := c.cachedVersion(key)
+		for key, cached := range versionsOf(c.store.List()).differentFrom(listed) {
 			hadListedVersion := listed[key] != "" && before[key] == listed[key]
-			hasNewerVersion := now != before[key] && isOlder(live.ResourceVersion, now) // an unchanged one predates a restore of etcd
-			return now == listed[key] || hadListedVersion || hasNewerVersion
-		})
-		return len(behind) == 0 && c.hasSynced() && !c.tracker.Snapshot().NotInstalled()
+			hasNewerVersion := cached != before[key] && isOlder(live.ResourceVersion, cached) // an unchanged one predates a restore
+			if !hadListedVersion && !hasNewerVersion {
+				return false
+			}
+		}
+		return !c.tracker.Snapshot().NotInstalled()
 	}
 	briefly, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	if pollUntil(briefly, hasCaughtUp) {
+		c.tracker.recordMatch(live.ResourceVersion)
 		return true
 	}
-
-	klog.FromContext(ctx).Info("Cache is behind, relisting", "objects", len(behind))
-	hasRelisted := c.relist()
-	return pollUntil(ctx, func() bool { return hasCaughtUp() || hasRelisted() })
+	klog.FromContext(ctx).Info("Cache is behind, relisting")
+	return pollUntil(ctx, c.relist())
 }
 
 // relist requests a relist. The result reports whether that has reached the store, or has found the resource not served.
@@ -86,13 +82,6 @@ func (c *Checker) relist() (isDone func() bool) {
 		isStored := version == s.listVersion || version != versionBefore && !isOlder(version, s.listVersion)
 		return s.completedList >= number && isStored || s.NotFoundAt.After(start)
 	}
-}
-
-func (c *Checker) cachedVersion(key cache.ObjectName) string {
-	if item, found, _ := c.store.GetByKey(key.String()); found {
-		return item.(metav1.Object).GetResourceVersion()
-	}
-	return ""
 }
 
 // isOlder is false for resourceVersions that cannot be compared.
