@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
@@ -225,7 +228,7 @@ func TestRefresh(t *testing.T) {
 		wantRefresh, wantLister string
 	}{
 		"changed":       {widgetList(12, widget("a", "u", 11, validSpec)), "version 11", "version 11"},
-		"undecodable":   {widgetList(12, widget("a", "u", 11, invalidSpec)), "version 11", "undecodable version 11"},
+		"undecodable":   {widgetList(12, widget("a", "u", 11, invalidSpec)), "error", "undecodable version 11"},
 		"deleted":       {widgetList(12), notFound, notFound},
 		"created again": {widgetList(12, widget("a", "v", 11, validSpec)), notFound, "version 11"},
 		"no response":   {"<html>", "error", "version 9"},
@@ -257,4 +260,60 @@ func TestRefreshLeavesAnObjectThatIsNotCached(t *testing.T) {
 		}
 		server.wantRequests(listRequest, 1)
 	})
+}
+
+func TestRefreshReadsThroughTheInformerOfTheObjectsType(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var version atomic.Int32
+		version.Store(9)
+		server := newFakeServer(t, func(int) string {
+			return widgetList(int(version.Load()), widget("a", "u", int(version.Load()), validSpec))
+		})
+		f := NewFactory(server.config())
+		Namespaced[*metav1.PartialObjectMetadata](f, widgets, Options{})
+		typed := testInformer[*Widget]{Namespaced[*Widget](f, widgets, Options{}).Informers()[0], t}
+		if err := f.Start(logToTest(t.Context(), t)); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+
+		version.Store(11)
+		got, err := f.Refresh(t.Context(), typed.mustGet("a"))
+		if _, ok := got.(*Widget); !ok {
+			t.Errorf("got a %T and the error %v, want a Widget", got, err)
+		}
+		typed.wantObject("a", "version 11")
+	})
+}
+
+func TestWriteToAResourceThatIsNotServedIsSettled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, nil)
+		server.intercept(loseWrites(lostResponses["bad gateway"], http.StatusNotFound))
+		w := newWriter(t, server, Options{Optional: true})
+
+		w.write(http.MethodDelete, "/a", "")
+		w.wantObject("a", notFound)
+	})
+}
+
+// The path of every namespaced object begins like that of its Namespace.
+func TestWriteConcernsOnlyTheInformersOfItsResource(t *testing.T) {
+	namespaces := newTestInformer[*corev1.Namespace](t, &rest.Config{}, corev1.SchemeGroupVersion.WithResource("namespaces"), Options{})
+	pods := newTestInformer[*corev1.Pod](t, &rest.Config{}, corev1.SchemeGroupVersion.WithResource("pods"), Options{})
+	for path, want := range map[string]*Informer{
+		"/api/v1/namespaces/n":                       namespaces.Informer,
+		"/api/v1/namespaces/n/status":                namespaces.Informer,
+		"/api/v1/namespaces/n/pods":                  pods.Informer,
+		"/api/v1/namespaces/n/pods/p/eviction":       pods.Informer,
+		"/api/v1/namespaces/n/pods/p/proxy/eviction": nil,
+		"/api/v1/namespaces/n/pods/p/exec":           nil,
+		"/apis/metrics.k8s.io/v1/namespaces/n/pods":  nil,
+	} {
+		for _, i := range []*Informer{namespaces.Informer, pods.Informer} {
+			if _, got := newWrite(i, httptest.NewRequest(http.MethodPost, path, nil)); got != (i == want) {
+				t.Errorf("%s concerns the informer of %v: got %t, want %t", path, i, got, i == want)
+			}
+		}
+	}
 }
