@@ -124,7 +124,7 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 		return watch.Error, status, err
 	}
 
-	l.tracker.RecordActivity()
+	l.tracker.RecordEvent()
 	o := l.decoder.decode(raw)
 	if eventType == watch.Bookmark || !l.decoder.inShard(o) || l.isKnownToBeGone(o) {
 		return watch.Bookmark, o, nil // advances the resourceVersion, and stores nothing
@@ -139,7 +139,7 @@ func (d *eventDecoder) Close() {
 	switch worked := d.watch.Close(); {
 	case d.ctx.Err() != nil: // this process has ended it
 	case worked:
-		d.source.tracker.RecordActivity()
+		d.source.tracker.RecordWorkingWatch()
 	default:
 		d.source.tracker.RecordFailedWatch()
 	}
