@@ -226,8 +226,8 @@ func TestServerWithoutEtcdIsReportedIfThereIsNoOther(t *testing.T) {
 		i := startWidgetInformer(t, server.config(), Options{})
 		loseEtcd(server, true)
 
-		advance(95 * time.Second)
-		i.wantStatusError("the API server serves no consistent read: no response within 10s")
+		advance(115 * time.Second)
+		i.wantStatusError("the API server serves no consistent read: no response within 15s")
 		for range outage / time.Second {
 			advance(time.Second)
 			if i.Status().Error == "" {
@@ -238,5 +238,38 @@ func TestServerWithoutEtcdIsReportedIfThereIsNoOther(t *testing.T) {
 		server.intercept(nil)
 		advance(2*listTimeout + idleTimeout) // a request from before may still hang
 		i.wantStatusError("")
+	})
+}
+
+func TestOverloadedServerKeepsItsOpenWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		i := startWidgetInformer(t, server.config(), Options{IdleTimeout: 10 * time.Minute})
+		server.intercept(respondWith(http.StatusTooManyRequests, "", probeRequest, watchRequest))
+
+		advance(4 * time.Minute)
+		server.send(event("ADDED", widget("a", "u", 11, validSpec)))
+		i.wantObject("a", "version 11")
+	})
+}
+
+// Each watch has its own connection there, so the silence of one says nothing about the others.
+func TestSilentWatchesOverHTTP1CauseNoRelist(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		config := server.config()
+		config.NextProtos = []string{"http/1.1"}
+		f := NewFactory(config, "a", "b", "c")
+		Namespaced[*Widget](f, widgets, Options{})
+		if err := f.Start(logToTest(t.Context(), t)); err != nil {
+			t.Fatal(err)
+		}
+		for range f.Informers() {
+			advance(5 * time.Second)
+			server.send(bookmark(11), goSilent)
+		}
+
+		advance(4 * idleTimeout)
+		server.wantRequests(listRequest, len(f.Informers()))
 	})
 }

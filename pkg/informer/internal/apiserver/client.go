@@ -7,8 +7,8 @@
 //   - No request waits forever. A list may deliver nothing for 90 seconds, and a watch for its idle timeout. The
 //     connection is closed then, so the next request gets a new one.
 //   - A healthy watch ends before its idle timeout, however quiet the resource is.
-//   - While [Client.RunProbes] runs, a connection to an API server that has lost etcd is closed within 95 seconds, and
-//     [Connection.Err] reports it until a consistent read succeeds.
+//   - While [Client.RunProbes] runs, an HTTP/2 connection to an API server that has lost etcd is closed within 95
+//     seconds. If the next one is no better, [Connection.Err] reports that within 20 more, until a consistent read succeeds.
 package apiserver
 
 import (

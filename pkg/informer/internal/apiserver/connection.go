@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -27,20 +28,29 @@ const MaxClients = 50
 const (
 	// probeInterval is the longest time without a consistent read on a connection.
 	probeInterval = 84 * time.Second
-	// The timeout of a probe doubles with each failure, so that an API server that is only slow keeps its connection.
+	// The timeout of a probe grows by half with each failure, until an API server that is only slow can meet it.
 	firstProbeTimeout = 10 * time.Second
 	maxProbeTimeout   = time.Minute
 )
 
-// Connection is one TCP connection to an API server, which is opened again when needed. It is safe for concurrent use.
+// Connection is one HTTP/2 connection to an API server, which is opened again when needed. With HTTP/1.1 it is one for
+// each request in flight, and a probe says nothing about the others. It is safe for concurrent use.
 type Connection struct {
-	rest             *rest.RESTClient
-	closedForSilence atomic.Int64  // how often a silent watch has closed it
-	prober           chan struct{} // held by the one Client that sends the next probe
+	rest        *rest.RESTClient
+	openWatches atomic.Int32
+	silentConn  atomic.Pointer[net.Conn] // the latest that a silent watch has closed
+	prober      chan struct{}            // held by the one Client that sends the next probe
 
-	mu       sync.Mutex
-	lastRead time.Time // when a consistent read last delivered something
-	probeErr error     // since then
+	mu    sync.Mutex
+	probe probeState
+}
+
+// probeState starts over whenever a consistent read succeeds.
+type probeState struct {
+	due            time.Time
+	timeout, delay time.Duration // of the next probe, and after it if it fails
+	failures       int
+	err            error // of the latest failure
 }
 
 // Connect returns a Connection that no other client of config shares, unless config has a Transport. It sends no request.
@@ -56,7 +66,8 @@ func Connect(config *rest.Config, version schema.GroupVersion) (_ *Connection, e
 		// client-go shares connections between equal configs, unless they set Proxy. We may have to close ours.
 		config.Proxy = http.ProxyFromEnvironment
 	}
-	c := &Connection{prober: make(chan struct{}, 1), lastRead: time.Now()}
+	c := &Connection{prober: make(chan struct{}, 1)}
+	c.recordRead()
 	c.rest, err = rest.RESTClientFor(config)
 	return c, err
 }
@@ -64,71 +75,73 @@ func Connect(config *rest.Config, version schema.GroupVersion) (_ *Connection, e
 // closeSilent closes the connection of a silent watch. A proxy may respond to HTTP/2 pings on a connection whose backend
 // is gone, and Go would reuse that connection forever.
 func (c *Connection) closeSilent(watch *idleTimer) {
-	c.closedForSilence.Add(1)
+	c.silentConn.Store(watch.conn.Load())
 	watch.closeConn()
 }
 
-// Err returns the error of the latest probe, unless a consistent read has succeeded since.
+// Err returns an error if two probes in a row have failed, and so a new connection has not helped.
 func (c *Connection) Err() error {
+	if state := c.probeState(); state.failures >= 2 {
+		return fmt.Errorf("the API server serves no consistent read: %w", state.err)
+	}
+	return nil
+}
+
+func (c *Connection) probeState() probeState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.probeErr
+	return c.probe
 }
 
 func (c *Connection) recordRead() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lastRead, c.probeErr = time.Now(), nil
+	c.probe = probeState{due: time.Now().Add(probeInterval), timeout: firstProbeTimeout, delay: baseRetryDelay}
 }
 
 func (c *Connection) recordFailedProbe(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.probeErr = fmt.Errorf("the API server serves no consistent read: %w", err)
-}
-
-func (c *Connection) untilNextProbe() time.Duration {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return probeInterval - time.Since(c.lastRead)
+	c.probe = probeState{
+		due:      time.Now().Add(wait.Jitter(c.probe.delay, 1)),
+		timeout:  min(c.probe.timeout*3/2, maxProbeTimeout),
+		delay:    min(c.probe.delay*2, maxRetryDelay),
+		failures: c.probe.failures + 1,
+		err:      err,
+	}
 }
 
 // RunProbes makes sure, until ctx is canceled, that the connection leads to an API server that reaches etcd. One that
 // does not keeps its watches open, ends them on time and even sends bookmarks. Only a consistent read fails, and only a
 // new connection can get to another server.
 //
-// The Clients of a Connection take turns, so together they send no more probes than one does.
+// The Clients of a Connection take turns, so together they send no more probes than one does, and a namespace
+// that cannot be listed does not speak for the others.
 func (c Client) RunProbes(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case c.Connection.prober <- struct{}{}:
-			if sleep(ctx, c.Connection.untilNextProbe()) {
-				c.probeWhileDue(ctx)
-			}
+			c.probeWhenDue(ctx)
 			<-c.Connection.prober
 		}
 	}
 }
 
-// probeWhileDue sends probes until one of them, or a list, has succeeded.
-func (c Client) probeWhileDue(ctx context.Context) {
-	timeout, delay := firstProbeTimeout, baseRetryDelay
-	for c.Connection.untilNextProbe() <= 0 {
-		err := c.probe(ctx, timeout)
-		if ctx.Err() != nil {
+func (c Client) probeWhenDue(ctx context.Context) {
+	state := c.Connection.probeState()
+	for ; time.Now().Before(state.due); state = c.Connection.probeState() { // lists postpone it
+		if !sleep(ctx, time.Until(state.due)) {
 			return
 		}
-		if err == nil {
-			c.Connection.recordRead()
-			return
-		}
-		klog.FromContext(ctx).Error(err, "API server serves no consistent read, reconnecting")
+	}
+	switch err := c.probe(ctx, state.timeout); {
+	case ctx.Err() != nil:
+	case err == nil:
+		c.Connection.recordRead()
+	default:
+		klog.FromContext(ctx).Error(err, "API server serves no consistent read")
 		c.Connection.recordFailedProbe(err)
-		if !sleep(ctx, wait.Jitter(delay, 1)) {
-			return
-		}
-		timeout, delay = min(2*timeout, maxProbeTimeout), min(2*delay, maxRetryDelay)
 	}
 }
 
@@ -145,7 +158,9 @@ func (c Client) probe(ctx context.Context, timeout time.Duration) error {
 	if isRefusal(err) {
 		return nil // that says nothing about the server, and lists report it
 	}
-	if err != nil && ctx.Err() == nil {
+	// A server that is overloaded would reject the next watch too, but keeps serving those that are open.
+	isOverloaded := apierrors.IsTooManyRequests(err) && c.Connection.openWatches.Load() > 0
+	if err != nil && !isOverloaded && ctx.Err() == nil {
 		idle.closeConn()
 	}
 	return err

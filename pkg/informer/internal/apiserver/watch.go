@@ -38,8 +38,8 @@ type Watch struct {
 	start     time.Time
 	delivered atomic.Bool
 
-	connection   *Connection
-	closedBefore int64 // connection.closedForSilence, before the request
+	connection *Connection
+	idle       *idleTimer
 }
 
 // Watch opens a watch, which the API server is asked to end just before the idle timeout. So even the watch of a quiet
@@ -50,13 +50,13 @@ type Watch struct {
 func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout time.Duration, onError func(error)) (*Watch, error) {
 	idleTimeout = max(idleTimeout, minIdleTimeout)
 	o.Watch, o.TimeoutSeconds = true, new(timeoutSeconds(idleTimeout))
-	w := &Watch{connection: c.Connection, closedBefore: c.Connection.closedForSilence.Load()}
 	for delay := baseRetryDelay; delay <= maxRetryDelay; delay *= 2 {
-		w.start = time.Now()
 		requestCtx, idle := startIdleTimer(ctx, idleTimeout, c.Connection.closeSilent)
+		w := &Watch{start: time.Now(), connection: c.Connection, idle: idle}
 		body, err := idle.guard(c.get(requestCtx, o))
 		if err == nil {
 			w.body, w.reader = body, bufio.NewReader(watchBody{body})
+			c.Connection.openWatches.Add(1)
 			return w, nil
 		}
 		if apierrors.IsMethodNotSupported(err) {
@@ -88,12 +88,16 @@ func (w *Watch) Next() (watch.EventType, wire.Raw, error) {
 	return eventType, raw, err
 }
 
-// Close ends the watch, and reports whether it has worked: it has not gone silent, and it has either delivered
+// Close must be called once. It ends the watch, and reports whether it has worked: it has not gone silent, and it has either delivered
 // something or stayed open for a while.
 func (w *Watch) Close() (worked bool) {
 	w.body.Close()
+	w.connection.openWatches.Add(-1)
 	return !w.wasSilent() && (w.delivered.Load() || time.Since(w.start) >= minWatchDuration)
 }
 
 // wasSilent is also true if another watch was: closing their connection has ended this one before it could tell.
-func (w *Watch) wasSilent() bool { return w.connection.closedForSilence.Load() != w.closedBefore }
+func (w *Watch) wasSilent() bool {
+	own, silent := w.idle.conn.Load(), w.connection.silentConn.Load()
+	return w.idle.expired.Load() || own != nil && silent != nil && *own == *silent
+}
