@@ -187,3 +187,19 @@ func TestConfirmedCacheDoesNotReplayADeletedObject(t *testing.T) {
 		events.want("add b")
 	})
 }
+
+// This process has been the leader before. The store equals the list, but the lister has one more object.
+func TestOwnWriteThatWasDeletedIsNotConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, firstThen(widgetList(10), widgetList(14)))
+		i := startWidgetInformer(t, server.config(), Options{})
+		events := i.recordEvents()
+		i.assumed.Add(&Widget{ObjectMeta: objectMeta("n", "a", "11")})
+
+		i.Confirm()
+		advance(time.Second + firstBackoff)
+		i.wantConfirmed(true)
+		i.wantObject("a", notFound)
+		events.want("delete a")
+	})
+}

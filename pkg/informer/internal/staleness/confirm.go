@@ -42,10 +42,10 @@ func (c *Checker) RunConfirmations(ctx context.Context) {
 // It compares objects. The resourceVersion of the read would not do: a quiet cache never reaches it, and one that has
 // lost an event does.
 func (c *Checker) confirm(ctx context.Context) bool {
-	if !pollUntil(ctx, func() bool { return c.hasSynced() || c.tracker.Snapshot().NotInstalled() }) {
+	if !pollUntil(ctx, func() bool { return c.cache.HasSynced() || c.tracker.Snapshot().NotInstalled() }) {
 		return false
 	}
-	before := versionsOf(c.store.List())
+	before := versionsOf(c.cache.Store.List())
 	live, err := c.list(ctx, len(before))
 	if err != nil {
 		return ctx.Err() == nil && apierrors.IsNotFound(err) // an optional resource that is not served has nothing to miss
@@ -53,14 +53,14 @@ func (c *Checker) confirm(ctx context.Context) bool {
 
 	listed := versionsOf(live.Items)
 	hasCaughtUp := func() bool {
-		for key, cached := range versionsOf(c.store.List()).differentFrom(listed) {
+		for key, cached := range versionsOf(c.cache.Store.List()).differentFrom(listed) {
 			hadListedVersion := listed[key] != "" && before[key] == listed[key]
 			hasNewerVersion := cached != before[key] && isOlder(live.ResourceVersion, cached) // an unchanged one predates a restore
 			if !hadListedVersion && !hasNewerVersion {
 				return false
 			}
 		}
-		return !c.tracker.Snapshot().NotInstalled()
+		return c.cache.HasAllWrites() && !c.tracker.Snapshot().NotInstalled()
 	}
 	briefly, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
@@ -74,10 +74,10 @@ func (c *Checker) confirm(ctx context.Context) bool {
 
 // relist requests a relist. The result reports whether that has reached the store, or has found the resource not served.
 func (c *Checker) relist() (isDone func() bool) {
-	start, versionBefore := time.Now(), c.store.LastStoreSyncResourceVersion()
+	start, versionBefore := time.Now(), c.cache.Store.LastStoreSyncResourceVersion()
 	number := c.tracker.requestRelist()
 	return func() bool {
-		s, version := c.tracker.Snapshot(), c.store.LastStoreSyncResourceVersion()
+		s, version := c.tracker.Snapshot(), c.cache.Store.LastStoreSyncResourceVersion()
 		// After a restore of etcd, the store is ahead of the list until it has been replaced.
 		isStored := version == s.listVersion || version != versionBefore && !isOlder(version, s.listVersion)
 		return s.completedList >= number && isStored || s.NotFoundAt.After(start)
