@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/cache"
 )
@@ -20,14 +22,14 @@ func enqueued(q *Queue) string {
 	return strings.Join(keys, ", ")
 }
 
-// sendUpdate passes an update of the object a/web to a handler. The resourceVersion goes from 5 to 6, and change makes
-// any other difference.
+// sendUpdate passes an update of the object a/web to a handler. The status changes, the resourceVersion goes from 5 to 6,
+// and change makes any other difference.
 func sendUpdate(handler cache.ResourceEventHandler, change func(*metav1.ObjectMeta)) {
 	before := metav1.ObjectMeta{Namespace: "a", Name: "web", UID: "first", Generation: 1, ResourceVersion: "5"}
 	after := before
 	after.ResourceVersion = "6"
 	change(&after)
-	handler.OnUpdate(&before, &after)
+	handler.OnUpdate(&corev1.Pod{ObjectMeta: before}, &corev1.Pod{ObjectMeta: after, Status: corev1.PodStatus{Phase: corev1.PodRunning}})
 }
 
 func setOwner(kind schema.GroupVersionKind, name string) func(*metav1.ObjectMeta) {
@@ -56,6 +58,53 @@ func TestEnqueueSelfIgnoresOnlyStatusUpdates(t *testing.T) {
 			q := newQueue(t, Options{})
 
 			sendUpdate(q.EnqueueSelf(), test.change)
+
+			if got := enqueued(q); got != test.want {
+				t.Errorf("enqueued %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+// For some kinds the API server keeps the generation that an object was created with, whatever changes.
+func TestEnqueueSelfDoesNotRelyOnTheGeneration(t *testing.T) {
+	type fields = map[string]any
+	untyped := func(content fields) metav1.Object { return &unstructured.Unstructured{Object: content} }
+	type private struct {
+		metav1.ObjectMeta
+		Status, spec string
+	}
+	external := corev1.ServiceSpec{ExternalName: "example.com"}
+	balanced := corev1.ServiceStatus{LoadBalancer: corev1.LoadBalancerStatus{Ingress: []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}}}
+	const ignored, reconciled = "", "web High"
+
+	tests := []struct {
+		name          string
+		before, after metav1.Object
+		want          string
+	}{
+		{"data of a ConfigMap", &corev1.ConfigMap{}, &corev1.ConfigMap{Data: map[string]string{"a": "b"}}, reconciled},
+		{"spec of a Service", &corev1.Service{}, &corev1.Service{Spec: external}, reconciled},
+		{"spec and status, as after a relist", &corev1.Service{}, &corev1.Service{Spec: external, Status: balanced}, reconciled},
+		{"status of a Service", &corev1.Service{Spec: external}, &corev1.Service{Spec: external, Status: balanced}, ignored},
+		{"a field that a Transform drops", &corev1.Service{Status: balanced}, &corev1.Service{Status: balanced}, reconciled},
+		{"only metadata is cached", &metav1.PartialObjectMetadata{}, &metav1.PartialObjectMetadata{}, reconciled},
+		{"it has become undecodable", &corev1.Service{Spec: external, Status: balanced}, &corev1.Service{}, reconciled},
+		{"an unexported field", &private{}, &private{Status: "new", spec: "new"}, reconciled},
+		{"unstructured data", untyped(fields{"data": "old"}), untyped(fields{"data": "new"}), reconciled},
+		{"unstructured data and status", untyped(fields{}), untyped(fields{"data": "new", "status": "new"}), reconciled},
+		{"unstructured status", untyped(fields{"spec": "old"}), untyped(fields{"spec": "old", "status": "new"}), ignored},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			q := newQueue(t, Options{})
+			for version, o := range map[string]metav1.Object{"5": test.before, "6": test.after} {
+				o.SetName("web")
+				o.SetGeneration(1)
+				o.SetResourceVersion(version)
+			}
+
+			q.EnqueueSelf().OnUpdate(test.before, test.after)
 
 			if got := enqueued(q); got != test.want {
 				t.Errorf("enqueued %q, want %q", got, test.want)
