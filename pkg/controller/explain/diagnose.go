@@ -106,33 +106,28 @@ func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object, live diag
 	return d
 }
 
-// affects reports whether objects of a namespace may depend on a cache. Cluster-scoped objects may depend on all.
-func affects(w informer.Status, namespace string) bool {
-	return namespace == "" || w.Namespace == "" || w.Namespace == namespace
-}
-
 // requestURL matches the prefix of net/http's errors, which is long and differs for each request.
 var requestURL = regexp.MustCompile(`^Get "\S+": `)
 
 // diagnoseCaches returns the problem of the informers that an object depends on, if any.
 func (s *snapshot) diagnoseCaches(key cache.ObjectName) diagnosis {
-	watched := false
+	cachesObject := func(w watch) bool {
+		return w.Resource == s.resource && (w.Namespace == "" || w.Namespace == key.Namespace)
+	}
+	if key.Namespace != "" && !slices.ContainsFunc(s.watches, cachesObject) {
+		return diagnosis{Verdict: unknown, Stage: atWatch, Why: "this controller does not watch namespace " + key.Namespace,
+			Do: "Ask the controller of that namespace."}
+	}
 	for _, w := range s.watches {
 		switch {
-		case !affects(w, key.Namespace):
+		case !w.affects(key.Namespace):
 		case w.Error != "":
 			return diagnosis{Verdict: broken, Stage: atWatch,
-				Why: "the cache of " + w.Resource + " is stale: " + requestURL.ReplaceAllString(w.Error, ""),
+				Why: "the cache of " + w.Resource + w.location(key.Namespace) + " is stale: " + requestURL.ReplaceAllString(w.Error, ""),
 				Do:  "Fix the connection or the permission. The controller then continues by itself."}
 		case w.Resource == s.resource && w.Failed[key] != "":
 			return diagnosis{Verdict: broken, Stage: atCache, Why: "its changes may not be enqueued: " + w.Failed[key]}
-		case w.Resource == s.resource:
-			watched = true
 		}
-	}
-	if !watched {
-		return diagnosis{Verdict: unknown, Stage: atWatch, Why: "this controller does not watch namespace " + key.Namespace,
-			Do: "Ask the controller of that namespace."}
 	}
 	return diagnosis{}
 }

@@ -32,16 +32,13 @@ func checkDiagnosis(t *testing.T, got, want diagnosis) {
 	}
 }
 
-// diagnoseWebApp diagnoses an object whose own cache is current, while that of another namespace is not.
+// diagnoseWebApp diagnoses an object whose own cache is current.
 func diagnoseWebApp(app *v1alpha1.WebApp, entry controller.Entry) diagnosis {
 	key := cache.MetaObjectToName(app)
 	s := &snapshot{
 		resource: "webapps",
-		watches: []informer.Status{
-			{Resource: "webapps", Namespace: app.Namespace},
-			{Resource: "webapps", Namespace: "other", Error: "forbidden"},
-		},
-		entries: map[cache.ObjectName]controller.Entry{key: entry},
+		watches:  []watch{{Status: informer.Status{Resource: "webapps", Namespace: app.Namespace}}},
+		entries:  map[cache.ObjectName]controller.Entry{key: entry},
 	}
 	return s.diagnose(key, app, diagnosis{}).sanitized()
 }
@@ -246,11 +243,6 @@ func TestDiagnoseCaches(t *testing.T) {
 		want    diagnosis
 	}{
 		{
-			name:    "a stale cache of another namespace does not matter",
-			watches: []informer.Status{{Resource: "webapps"}, {Resource: "services", Namespace: "test", Error: "forbidden"}},
-			want:    diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing},
-		},
-		{
 			name:    "a stale cache is named, without the URL of the request",
 			watches: []informer.Status{{Resource: "webapps"}, {Resource: "services", Error: `Get "https://apiserver": EOF`}},
 			want: diagnosis{
@@ -266,7 +258,7 @@ func TestDiagnoseCaches(t *testing.T) {
 		},
 		{
 			name:    "the namespace is not watched",
-			watches: []informer.Status{{Resource: "webapps", Namespace: "test"}, {Resource: "nodes"}},
+			watches: []informer.Status{{Resource: "webapps", Namespace: "test", Error: "forbidden"}, {Resource: "nodes"}},
 			want: diagnosis{
 				Verdict: unknown, Stage: atWatch,
 				Why: "this controller does not watch namespace prod",
@@ -276,7 +268,10 @@ func TestDiagnoseCaches(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			s := &snapshot{resource: "webapps", watches: test.watches}
+			s := &snapshot{resource: "webapps"}
+			for _, status := range test.watches {
+				s.watches = append(s.watches, watch{Status: status})
+			}
 			checkDiagnosis(t, s.diagnose(key, webApp("web", ready), diagnosis{}), test.want)
 		})
 	}

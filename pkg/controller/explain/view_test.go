@@ -1,0 +1,154 @@
+package explain
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// secretsServer adds empty lists of Secrets to an apiServer. It denies the requests whose URL contains forbidden.
+type secretsServer struct {
+	*apiServer
+	forbidden string
+}
+
+func (s secretsServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	response := httptest.NewRecorder()
+	response.Header().Set("Content-Type", "application/json")
+	switch {
+	case strings.Contains(r.URL.String(), s.forbidden):
+		response.WriteHeader(http.StatusForbidden)
+	case strings.HasSuffix(r.URL.Path, "/secrets") && !r.URL.Query().Has("watch"):
+		_, _ = response.WriteString(`{"metadata": {"resourceVersion": "5"}, "items": []}`)
+	default:
+		return s.apiServer.RoundTrip(r)
+	}
+	return response.Result(), nil
+}
+
+// The object prod/web is Ready, and one informer of Secrets is stale.
+func TestAStaleCacheMarksTheObjectsThatNeedIt(t *testing.T) {
+	tenants := []string{"test", "prod"}
+	tests := []struct {
+		name        string
+		namespaces  []string // of the Factory
+		clusterWide bool     // WebApps are watched in all namespaces regardless
+		secrets     []informer.Options
+		forbidden   string
+		wantStale   string // empty if the object has converged
+	}{
+		{
+			name:      "fixed to another namespace",
+			secrets:   []informer.Options{{Namespace: "system"}},
+			forbidden: "system/secrets",
+			wantStale: "secrets in namespace system",
+		},
+		{
+			name:      "fixed to another namespace, beside one that is fixed to the object's",
+			secrets:   []informer.Options{{Namespace: "prod"}, {Namespace: "system"}},
+			forbidden: "system/secrets",
+			wantStale: "secrets in namespace system",
+		},
+		{
+			name:       "the object's namespace",
+			namespaces: tenants,
+			secrets:    []informer.Options{{}},
+			forbidden:  "prod/secrets",
+			wantStale:  "secrets",
+		},
+		{
+			name:       "another tenant's namespace",
+			namespaces: tenants,
+			secrets:    []informer.Options{{Namespace: "prod"}, {}, {Namespace: "system"}},
+			forbidden:  "test/secrets",
+		},
+		{
+			name:        "another tenant's namespace, and WebApps are watched in all",
+			namespaces:  tenants,
+			clusterWide: true,
+			secrets:     []informer.Options{{}},
+			forbidden:   "test/secrets",
+		},
+		{
+			name:       "a second request is fixed to another namespace",
+			namespaces: tenants,
+			secrets:    []informer.Options{{}, {Namespace: "zone"}},
+			forbidden:  "zone/secrets",
+			wantStale:  "secrets in namespace zone",
+		},
+		{
+			name:       "a second request is fixed to another tenant's namespace",
+			namespaces: tenants,
+			secrets:    []informer.Options{{}, {Namespace: "test"}},
+			forbidden:  "test/secrets",
+			wantStale:  "secrets in namespace test",
+		},
+		{
+			name:       "each tenant's namespace has a request of its own",
+			namespaces: tenants,
+			secrets:    []informer.Options{{Namespace: "prod"}, {Namespace: "test", LabelSelector: "shared"}},
+			forbidden:  "test/secrets",
+			wantStale:  "secrets in namespace test",
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const webApps = "/apis/platform.tejo.dev/v1alpha1/namespaces/"
+				app, listed := webApp("web", ready), metav1.ListMeta{ResourceVersion: "5"}
+				server := &apiServer{list: []any{app}, responses: map[string]any{
+					webPath:                  app,
+					webApps + "prod/webapps": v1alpha1.WebAppList{ListMeta: listed, Items: []v1alpha1.WebApp{*app}},
+					webApps + "test/webapps": v1alpha1.WebAppList{ListMeta: listed, Items: []v1alpha1.WebApp{}},
+				}}
+				config := &rest.Config{Host: "http://apiserver", Transport: secretsServer{server, test.forbidden}}
+				factory := informer.NewFactory(config, test.namespaces...)
+				c := Controller{Resource: webAppResource, Queue: newQueue(t, "webapp")}
+				if test.clusterWide {
+					informer.ClusterScoped[*v1alpha1.WebApp](factory, webAppResource, informer.Options{})
+					c.Namespaces = test.namespaces
+				} else {
+					informer.Namespaced[*v1alpha1.WebApp](factory, webAppResource, informer.Options{})
+				}
+				for _, options := range test.secrets {
+					informer.Namespaced[*corev1.Secret](factory, corev1.SchemeGroupVersion.WithResource("secrets"), options)
+				}
+				c.Informers = factory.Informers()
+				ctx, cancel := context.WithCancel(t.Context())
+				defer synctest.Wait()
+				defer cancel()
+				if err := factory.Start(ctx); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+				if err := factory.SyncError("prod"); (err != nil) != (test.wantStale != "") {
+					t.Errorf("got the SyncError %v, want it to agree that %q is stale", err, test.wantStale)
+				}
+
+				handler := Handler(config, nil, c)
+				page := getJSON[struct{ Objects []diagnosis }](t, handler, "/debug/pipeline")
+				terminal := getJSON[diagnosis](t, handler, "/debug/explain?key=prod/web&format=json")
+
+				want := "converged: "
+				if test.wantStale != "" {
+					want = "broken: the cache of " + test.wantStale + " is stale"
+				}
+				for view, d := range map[string]diagnosis{"page": page.Objects[0], "terminal": terminal} {
+					if got := d.String(); !strings.HasPrefix(got, want) {
+						t.Errorf("%s: got %q, want it to begin with %q", view, got, want)
+					}
+				}
+			})
+		})
+	}
+}
