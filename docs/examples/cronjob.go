@@ -22,7 +22,7 @@ var (
 	jobResource     = batchv1.SchemeGroupVersion.WithResource("jobs")
 )
 
-// cronJobController is driven by time as well as by events, and its children have generated names.
+// cronJobController is driven by time as well as by events, and creates each of its children only once.
 type cronJobController struct {
 	clients
 	crons listers.CronJobLister
@@ -59,7 +59,8 @@ func (c cronJobController) reconcile(ctx context.Context, key cache.ObjectName) 
 		return controller.Result{}, controller.TerminalError(err) // only a new spec can help, so do not retry
 	}
 	if plan.Create != nil {
-		if _, err := c.jobs.Create(ctx, cron, plan.Create); err != nil {
+		// AlreadyExists means that an earlier attempt has succeeded.
+		if _, err := c.jobs.Create(ctx, cron, plan.Create); err != nil && !apierrors.IsAlreadyExists(err) {
 			return controller.Result{}, err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/uuid"
+	"k8s.io/apimachinery/pkg/util/validation"
 	kubefake "k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
@@ -44,15 +47,14 @@ func TestCronJobFollowsItsSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // a fake clock, which starts at midnight
 		cron := &api.CronJob{ObjectMeta: objectMeta("a"), Spec: api.CronJobSpec{Every: "1h", History: 1}}
 		f := newFixture(t, clients.setUpCronJob, cronJobResource, cron)
-		f.kube.ReactionChain = nil // the fake cannot generate names, so let it store nothing
-		finishCreatedJob := func(name string) {
+		finishCreatedJob := func() (name string) {
 			job := f.kube.Actions()[0].(clienttesting.CreateAction).GetObject().(*batchv1.Job)
-			job.Name = name
 			job.Status.Succeeded = 1
 			f.addToCache(jobResource, job)
+			return job.Name
 		}
 		f.expectRequests("create a/jobs")
-		finishCreatedJob("first")
+		first := finishCreatedJob()
 
 		time.Sleep(20 * time.Minute)
 		result := f.expectRequests("update a/cronjobs/status")
@@ -62,10 +64,32 @@ func TestCronJobFollowsItsSchedule(t *testing.T) {
 
 		time.Sleep(result.RequeueAfter)
 		f.expectRequests("create a/jobs", "update a/cronjobs/status")
-		finishCreatedJob("second")
+		finishCreatedJob()
 		f.expectRequests("delete a/jobs", "update a/cronjobs/status")
-		if name := f.kube.Actions()[0].(clienttesting.DeleteAction).GetName(); name != "first" {
-			t.Errorf("deleted the %s Job, want the first", name)
+		if name := f.kube.Actions()[0].(clienttesting.DeleteAction).GetName(); name != first {
+			t.Errorf("deleted the Job %s, want %s", name, first)
+		}
+	})
+}
+
+// The cache lacks the first Job, as it does if the response is lost and the watch is late.
+func TestRepeatedCreateMakesNoSecondJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cron := &api.CronJob{ObjectMeta: objectMeta("a"), Spec: api.CronJobSpec{Every: "1h"}}
+		cron.Name, cron.UID = strings.Repeat("x", 42)+"."+strings.Repeat("x", 200), uuid.NewUUID()
+		f := newFixture(t, clients.setUpCronJob, cronJobResource, cron)
+		f.expectRequests("create a/jobs")
+		time.Sleep(time.Minute)
+		f.expectRequests("create a/jobs")
+
+		jobs, err := f.kube.BatchV1().Jobs("a").List(t.Context(), metav1.ListOptions{})
+		must(t, err)
+		if len(jobs.Items) != 1 {
+			t.Fatalf("got %d Jobs for one slot, want 1", len(jobs.Items))
+		}
+		name := jobs.Items[0].Name // which is also a label of its pods
+		if problems := append(validation.IsDNS1123Subdomain(name), validation.IsValidLabelValue(name)...); len(problems) > 0 {
+			t.Errorf("got the name %q, want a valid one: %q", name, problems)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -100,11 +101,18 @@ func slot(job *batchv1.Job) int64 {
 	return seconds
 }
 
+// jobName is the same for every attempt to create the Job of a slot, so the API server accepts only one of them. It has
+// at most 63 characters. The UID tells apart CronJobs whose names are truncated or reused.
+func (c *CronJob) jobName(due time.Time) string {
+	prefix := strings.TrimSuffix(fmt.Sprintf("%.43s", c.Name), ".")
+	return fmt.Sprintf("%s-%.8s-%d", prefix, c.UID, due.Unix())
+}
+
 func (c *CronJob) job(due time.Time) *batchv1.Job {
 	return &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{
-			GenerateName: c.Name + "-",
-			Labels:       map[string]string{SlotLabel: strconv.FormatInt(due.Unix(), 10)},
+			Name:   c.jobName(due),
+			Labels: map[string]string{SlotLabel: strconv.FormatInt(due.Unix(), 10)},
 		},
 		Spec: batchv1.JobSpec{
 			BackoffLimit: new(int32(0)),
