@@ -17,8 +17,9 @@ import (
 )
 
 var (
-	hashPath  = pathOf("metadata", "annotations", hashAnnotation)
-	shardPath = pathOf("metadata", "labels", informer.ShardLabel)
+	hashPath       = pathOf("metadata", "annotations", hashAnnotation)
+	generationPath = pathOf("metadata", "annotations", generationAnnotation)
+	shardPath      = pathOf("metadata", "labels", informer.ShardLabel)
 
 	// untracked are the fields of a configuration that the API server leaves out of managedFields.
 	untracked = fieldpath.NewSet(pathOf("apiVersion"), pathOf("kind"), pathOf("status"),
@@ -153,7 +154,13 @@ func TrimMetadata(o informer.Object) {
 		}
 	}
 	o.SetManagedFields(memoize(trimmedEntries, key.String(), func() []metav1.ManagedFieldsEntry { return kept }))
-	o.SetAnnotations(map[string]string{hashAnnotation: o.GetAnnotations()[hashAnnotation]})
+	annotations := map[string]string{}
+	for _, name := range []string{hashAnnotation, generationAnnotation} {
+		if value, found := o.GetAnnotations()[name]; found {
+			annotations[name] = value
+		}
+	}
+	o.SetAnnotations(annotations)
 }
 
 // Most children of a kind have the same managedFields, so those are stored once and parsed once.

@@ -1,0 +1,135 @@
+package child
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/lru"
+)
+
+// The precondition of a write covers the child, but not the owner that the write was computed from. This file finds out
+// whether the owner is stale. It sends a request only if something suggests that.
+
+// generationAnnotation holds "UID/generation" of the owner for which a child was last written. It is not part of the
+// hash, so a new generation alone causes no write.
+const generationAnnotation = "steadwatch.tejo.dev/owner-generation"
+
+// ErrOwnerStale is wrapped by the error for an owner that has changed, moved to another shard or been deleted since it
+// was read. Reconcile should return it at once and write nothing else. The retry reads the owner again.
+var ErrOwnerStale = errors.New("the cached owner is stale")
+
+// CheckOwner returns ErrOwnerStale if a write to child on behalf of owner would undo newer work: if child was applied
+// for a later generation of owner, or if the two are in different shards and the API server shows that owner has changed.
+// Only the latter takes a request. Apply and Prune call it. Call it before you write to a child by other means.
+func (s *Set[T]) CheckOwner(ctx context.Context, owner metav1.Object, child T) error {
+	// Both the old and the new shard of a move see this, and only the API server knows which one this process is.
+	if shardOf(child) != shardOf(owner) {
+		if err := s.confirmOwner(ctx, owner); err != nil {
+			return err
+		}
+	}
+	if applied := s.appliedGeneration(owner, child); applied > owner.GetGeneration() {
+		return fmt.Errorf("%w: it has generation %d, and %v %s was applied for generation %d",
+			ErrOwnerStale, owner.GetGeneration(), s.cached, child.GetName(), applied)
+	}
+	return nil
+}
+
+// recordGeneration sets the generationAnnotation, unless the owner has no generation.
+func recordGeneration(child, owner metav1.Object) {
+	if owner.GetGeneration() == 0 {
+		return
+	}
+	annotations := map[string]string{}
+	maps.Copy(annotations, child.GetAnnotations())
+	annotations[generationAnnotation] = fmt.Sprintf("%s/%d", owner.GetUID(), owner.GetGeneration())
+	child.SetAnnotations(annotations)
+}
+
+// appliedGeneration returns the generation of owner for which this Set has last applied child, or 0 if that is unknown.
+// A value that somebody has edited, or that a backup has brought along from an earlier owner, must not block the child.
+func (s *Set[T]) appliedGeneration(owner metav1.Object, child T) int64 {
+	uid, number, _ := strings.Cut(child.GetAnnotations()[generationAnnotation], "/")
+	generation, err := strconv.ParseInt(number, 10, 64)
+	if err != nil || types.UID(uid) != owner.GetUID() || !managedFields(child, s.isOurs).Has(generationPath) {
+		return 0
+	}
+	return generation
+}
+
+// confirmOwner reads the owner from the API server, which also updates its listers, and returns ErrOwnerStale if it has
+// changed in a way that matters to its children.
+func (s *Set[T]) confirmOwner(ctx context.Context, owner metav1.Object) error {
+	live, err := s.cached.Factory().Refresh(ctx, owner)
+	switch {
+	case apierrors.IsNotFound(err):
+		return fmt.Errorf("%w: it is gone, or no longer selected by this process", ErrOwnerStale)
+	case err != nil:
+		return fmt.Errorf("confirm %s %s: %w", s.ownerKind.Kind, owner.GetName(), err)
+	case live.GetDeletionTimestamp() != nil && owner.GetDeletionTimestamp() == nil:
+		return fmt.Errorf("%w: it is being deleted", ErrOwnerStale)
+	case shardOf(live) != shardOf(owner):
+		return fmt.Errorf("%w: it has moved to another shard", ErrOwnerStale)
+	case live.GetGeneration() > owner.GetGeneration():
+		return fmt.Errorf("%w: it has generation %d instead of %d", ErrOwnerStale, owner.GetGeneration(), live.GetGeneration())
+	}
+	return nil
+}
+
+// create calls send, which creates a child. If a child that this Set has recently created for owner has been deleted,
+// it confirms the owner first: the garbage collector may be at work, and would delete each replacement too.
+func (s *Set[T]) create(ctx context.Context, owner metav1.Object, send func() (T, error)) (none T, _ error) {
+	if owner.GetDeletionTimestamp() != nil {
+		return none, ErrOwnerDeleted
+	}
+	if slices.ContainsFunc(s.created.list(owner.GetUID()), s.isDeleted) {
+		if err := s.confirmOwner(ctx, owner); err != nil {
+			return none, err
+		}
+		s.created.forget(owner.GetUID())
+	}
+	child, err := send()
+	if err == nil {
+		s.created.add(owner.GetUID(), cache.MetaObjectToName(child))
+	}
+	return child, err
+}
+
+// isDeleted reports whether a child is being deleted, or is not cached.
+func (s *Set[T]) isDeleted(key cache.ObjectName) bool {
+	child, err := s.cached.Get(key)
+	return err != nil || child.GetDeletionTimestamp() != nil
+}
+
+// rememberedOwners bounds the memory of creations.
+const rememberedOwners = 1000
+
+// creations has the children that were created for an owner since it was last confirmed, for the latest owners.
+type creations struct {
+	mu      sync.Mutex
+	byOwner *lru.Cache // from types.UID to []cache.ObjectName
+}
+
+func (c *creations) list(owner types.UID) []cache.ObjectName {
+	value, _ := c.byOwner.Get(owner)
+	children, _ := value.([]cache.ObjectName)
+	return children
+}
+
+func (c *creations) add(owner types.UID, child cache.ObjectName) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.byOwner.Add(owner, append(c.list(owner), child))
+}
+
+func (c *creations) forget(owner types.UID) { c.byOwner.Remove(owner) }

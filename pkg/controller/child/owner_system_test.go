@@ -1,0 +1,95 @@
+package child_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/steadwatch/steadwatch/hack/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// The owner's watch delivers nothing.
+func TestOwnerIsConfirmedBeforeAChildIsCreatedAgain(t *testing.T) {
+	for _, method := range []string{"Apply", "Create"} {
+		t.Run(method, func(t *testing.T) {
+			f, ctx := newFixture(t, secrets), t.Context()
+			namespace := f.owner.Namespace
+			var confirmations atomic.Int32
+			config := plane.ForTest(t).Config()
+			config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+				return roundTripper(func(r *http.Request) (*http.Response, error) {
+					switch query := r.URL.Query(); {
+					case !strings.HasSuffix(r.URL.Path, "/serviceaccounts"):
+					case query.Has("watch"):
+						<-r.Context().Done()
+					case query.Has("fieldSelector"):
+						confirmations.Add(1)
+					}
+					return next.RoundTrip(r)
+				})
+			})
+			factory := informer.NewFactory(config, namespace)
+			owners := corev1.SchemeGroupVersion.WithResource("serviceaccounts")
+			informer.Namespaced[*corev1.ServiceAccount](factory, owners, informer.Options{})
+			cached := informer.Namespaced[*corev1.Secret](factory, secrets, informer.Options{})
+			set := child.NewSet(ownerKind, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
+			startInformers(t, factory)
+
+			create := func(name string) (*corev1.Secret, error) {
+				if method == "Apply" {
+					return set.Apply(ctx, f.owner, corev1ac.Secret(name, namespace))
+				}
+				return set.Create(ctx, f.owner, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "token-"}})
+			}
+			mustCreate := func(name string, wantConfirmations int32) *corev1.Secret {
+				t.Helper()
+				created, err := create(name)
+				if got := confirmations.Load(); err != nil || got != wantConfirmations {
+					t.Fatalf("got error %v and %d reads of the owner so far, want no error and %d", err, got, wantConfirmations)
+				}
+				return created
+			}
+			waitForChildren := func(want int) {
+				t.Helper()
+				poll.Eventually(t, "the deletion to be cached", func() error {
+					if got := len(set.List(f.owner)); got != want {
+						return fmt.Errorf("got %d children, want %d", got, want)
+					}
+					return nil
+				})
+			}
+
+			t.Log("First creations take no extra request.")
+			mustCreate("a", 0)
+			latest := mustCreate("b", 0)
+
+			t.Log("A child that a user deletes comes back each time.")
+			for n := range int32(2) {
+				if err := f.other.Delete(ctx, latest.Name, metav1.DeleteOptions{}); err != nil {
+					t.Fatal(err)
+				}
+				waitForChildren(1)
+				latest = mustCreate("b", n+1)
+			}
+
+			t.Log("One that the garbage collector deletes does not.")
+			if err := f.kube.CoreV1().ServiceAccounts(namespace).Delete(ctx, f.owner.Name, metav1.DeleteOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			waitForChildren(0)
+			if _, err := create("b"); !errors.Is(err, child.ErrOwnerStale) {
+				t.Errorf("got error %v, want %v", err, child.ErrOwnerStale)
+			}
+		})
+	}
+}

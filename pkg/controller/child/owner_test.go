@@ -1,0 +1,95 @@
+package child_test
+
+import (
+	"errors"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
+)
+
+const generationAnnotation = "steadwatch.tejo.dev/owner-generation"
+
+func atGeneration(generation int64) change {
+	return func(o metav1.Object) { o.SetGeneration(generation) }
+}
+
+// appliedAtGeneration5 returns the cached child that Apply creates from settings for generation 5 of newOwner.
+func appliedAtGeneration5(t *testing.T, changes ...change) object {
+	t.Helper()
+	set, _ := newSet(t, []call{{request: applyCreate}})
+	created, err := set.Apply(t.Context(), newOwner(atGeneration(5)), parse(t, settings))
+	if err != nil {
+		t.Fatal(err)
+	}
+	annotations := `f:annotations: {f:` + hashAnnotation + `: {}, f:` + generationAnnotation + `: {}}`
+	entry := newEntry(fieldManager, metav1.ManagedFieldsOperationApply, parseYAML(`{f:data: {f:a: {}}, f:metadata: {`+annotations+`}}`))
+	created = changed(changed(created, named("x"), atVersion("7"), managedBy(entry)), changes...)
+	child.TrimMetadata(created)
+	return created
+}
+
+func TestApplyRefusesAnOlderGenerationOfTheOwner(t *testing.T) {
+	annotated := func(value string) change {
+		return func(o metav1.Object) {
+			annotations := o.GetAnnotations()
+			annotations[generationAnnotation] = value
+			o.SetAnnotations(annotations)
+		}
+	}
+	for name, test := range map[string]struct {
+		child        []change
+		generation   int64
+		manifest     string
+		wantRecorded string // by a write; empty if there is none
+		wantErr      error
+	}{
+		"an older generation": {generation: 4, manifest: otherSettings, wantErr: child.ErrOwnerStale},
+		"the same generation": {generation: 5, manifest: otherSettings, wantRecorded: "owner-uid/5"},
+		"a newer generation":  {generation: 10, manifest: otherSettings, wantRecorded: "owner-uid/10"},
+
+		"a newer generation alone causes no write": {generation: 6, manifest: settings},
+		"a child of an earlier release needs no write": {
+			child:      []change{annotated(""), managedBy(ours(settingsFields))},
+			generation: 6, manifest: settings,
+		},
+		"an edited annotation does not count": {
+			child:      []change{annotated("owner-uid/99"), managedBy(ours(settingsFields))},
+			generation: 6, manifest: otherSettings, wantRecorded: "owner-uid/6",
+		},
+		"a restored owner starts again at generation 1": {
+			child:      []change{annotated("uid-in-the-backup/5")},
+			generation: 1, manifest: otherSettings, wantRecorded: "owner-uid/1",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var calls []call
+			if test.wantRecorded != "" {
+				calls = []call{{request: applyVersion7}}
+			}
+			set, server := newSet(t, calls, appliedAtGeneration5(t, test.child...))
+
+			applied, err := set.Apply(t.Context(), newOwner(atGeneration(test.generation)), parse(t, test.manifest))
+
+			server.expectScriptDone(t)
+			if !errors.Is(err, test.wantErr) {
+				t.Fatalf("got error %v, want %v", err, test.wantErr)
+			}
+			if test.wantRecorded != "" && applied.GetAnnotations()[generationAnnotation] != test.wantRecorded {
+				t.Errorf("got the annotations %v, want the generation %q", applied.GetAnnotations(), test.wantRecorded)
+			}
+		})
+	}
+}
+
+func TestPruneDeletesNothingForAnOlderGenerationOfTheOwner(t *testing.T) {
+	set, server := newSet(t, nil, newChild(t, settings, named("a")), appliedAtGeneration5(t), newChild(t, settings, named("z")))
+
+	err := set.Prune(t.Context(), newOwner(atGeneration(4)))
+
+	server.expectScriptDone(t)
+	if !errors.Is(err, child.ErrOwnerStale) {
+		t.Errorf("got error %v, want %v", err, child.ErrOwnerStale)
+	}
+}
