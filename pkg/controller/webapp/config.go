@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 
@@ -60,15 +61,19 @@ func configMapRefs(app *v1alpha1.WebApp) map[string]bool {
 }
 
 // resolveConfigMaps returns the value of configHashAnnotation, and a message for each required ConfigMap that is missing.
-func (c *Controller) resolveConfigMaps(app *v1alpha1.WebApp) (configHash string, missing []string) {
+// It fails if the cache cannot tell whether one exists: a hash without it would restart the pods.
+func (c *Controller) resolveConfigMaps(app *v1alpha1.WebApp) (configHash string, missing []string, _ error) {
 	var hashes []string
 	required := configMapRefs(app)
 	for _, name := range slices.Sorted(maps.Keys(required)) {
-		if configMap, err := c.configMapLister.ConfigMaps(app.Namespace).Get(name); err == nil {
+		switch configMap, err := c.configMapLister.ConfigMaps(app.Namespace).Get(name); {
+		case err == nil:
 			hashes = append(hashes, name+"/"+configMap.Data[contentHashKey])
-		} else if required[name] {
+		case !apierrors.IsNotFound(err):
+			return "", nil, fmt.Errorf("get ConfigMap %s: %w", name, err)
+		case required[name]:
 			missing = append(missing, fmt.Sprintf("ConfigMap %q does not exist", name))
 		}
 	}
-	return strings.Join(hashes, ","), missing
+	return strings.Join(hashes, ","), missing, nil
 }
