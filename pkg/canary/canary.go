@@ -27,8 +27,15 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// deliveryTimeout is how long a watch may take before a write counts as missed. A healthy one takes milliseconds.
-const deliveryTimeout = 10 * time.Second
+const (
+	// deliveryTimeout is how long a watch may take before a write counts as missed. A healthy one takes milliseconds.
+	deliveryTimeout = 10 * time.Second
+	// requestTimeout bounds a list, and the requests of one write together.
+	requestTimeout = 30 * time.Second
+	// watchTimeout is when the API server is asked to end a watch. One that has lost etcd keeps sending bookmarks, and
+	// client-go's 5 to 10 minutes on it would fail the probe although other API servers work.
+	watchTimeout = time.Minute
+)
 
 // Canary writes a Lease and watches it. Set the fields before use. The methods are safe for concurrent use.
 type Canary struct {
@@ -57,7 +64,7 @@ func (c *Canary) Run(ctx context.Context) {
 
 	interval := cmp.Or(c.Interval, time.Minute)
 	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
-		if err := c.write(ctx, interval/2); err != nil && ctx.Err() == nil {
+		if err := c.write(ctx); err != nil && ctx.Err() == nil {
 			klog.FromContext(ctx).Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
 		}
 		select {
@@ -76,6 +83,8 @@ func (c *Canary) newInformer() cache.SharedIndexInformer {
 	selector := "metadata.name=" + c.Name
 	source := listThenWatch{&cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
+			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+			defer cancel()
 			list, err := c.Leases.List(ctx, metav1.ListOptions{FieldSelector: selector})
 			if err == nil {
 				list.Items = nil // a relist proves nothing about watches
@@ -84,6 +93,7 @@ func (c *Canary) newInformer() cache.SharedIndexInformer {
 		},
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
 			o.FieldSelector = selector
+			o.TimeoutSeconds = new(int64(watchTimeout.Seconds()))
 			return c.Leases.Watch(ctx, o)
 		},
 	}}
@@ -101,8 +111,8 @@ type listThenWatch struct{ *cache.ListWatch }
 func (listThenWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
 // write sets the Lease's renewTime. It does not read from the informer, whose watch may be dead.
-func (c *Canary) write(ctx context.Context, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+func (c *Canary) write(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	lease, err := c.Leases.Get(ctx, c.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {

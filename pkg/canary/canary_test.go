@@ -76,13 +76,39 @@ func TestCheckFailsOnlyWhenAWatchThatWorkedHasMissedWritesForFiveMinutes(t *test
 	})
 }
 
+// An API server that has lost etcd keeps a watch open until its timeout. The next watch reaches another one.
+func TestWatchLeavesAServerThatDeliversNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kube := fake.NewSimpleClientset()
+		var opened atomic.Int32
+		kube.PrependWatchReactor("leases", func(action clienttesting.Action) (bool, watch.Interface, error) {
+			if opened.Add(1) > 1 {
+				return false, nil, nil
+			}
+			silent := watch.NewFake()
+			time.AfterFunc(time.Duration(*action.(clienttesting.WatchActionImpl).ListOptions.TimeoutSeconds)*time.Second, silent.Stop)
+			return true, silent, nil
+		})
+		c := &Canary{Leases: kube.CoordinationV1().Leases("system"), Name: "canary"}
+		var running sync.WaitGroup
+		running.Go(func() { c.Run(t.Context()) })
+		t.Cleanup(running.Wait)
+
+		time.Sleep(150 * time.Second)
+
+		if c.LastObserved().IsZero() {
+			t.Errorf("got no observed write and %d watches, want a second watch that delivers one", opened.Load())
+		}
+	})
+}
+
 // A watch that is always one write behind still delivers every write well within UnhealthyAfter.
 func TestLaggingWatchIsHealthy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &Canary{Leases: fake.NewSimpleClientset().CoordinationV1().Leases("system"), Name: "canary"}
 		previous := &coordinationv1.Lease{}
 		for minute := range 10 {
-			if err := c.write(t.Context(), time.Second); err != nil {
+			if err := c.write(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			c.observe(previous)
