@@ -29,6 +29,7 @@ type apiServer struct {
 	history  []change // the resourceVersion of a change is its index plus one
 	watches  map[*watcher]bool
 	rejected func(request) bool
+	hanging  func(request) bool
 }
 
 type objectKey struct{ resource, namespace, name string }
@@ -70,6 +71,13 @@ func (s *apiServer) reject(matches func(request) bool) {
 	s.rejected = matches
 }
 
+// hang leaves new matching requests without a response. nil ends that for later ones.
+func (s *apiServer) hang(matches func(request) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hanging = matches
+}
+
 // put creates or replaces an object, and waits until the managers have reacted.
 func (s *apiServer) put(t *testing.T, resource string, o metav1.Object) {
 	t.Helper()
@@ -106,6 +114,14 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if name, found := strings.CutPrefix(query.Get("fieldSelector"), "metadata.name="); found {
 		parsed.name = name
+	}
+
+	s.mu.Lock()
+	hanging := s.hanging
+	s.mu.Unlock()
+	if hanging != nil && hanging(parsed) {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
 	}
 
 	s.mu.Lock()

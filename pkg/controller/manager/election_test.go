@@ -6,12 +6,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -22,6 +22,13 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// The defaults.
+const (
+	leaseDuration = 15 * time.Second
+	renewDeadline = 10 * time.Second
+	retryPeriod   = 2 * time.Second
 )
 
 // maxAcquireInterval is the longest time between two attempts of a standby. client-go adds up to 120% of jitter.
@@ -42,9 +49,19 @@ func leaseHolder(server *apiServer) (holder string) {
 	return holder
 }
 
+func leaseHeldBy(holder string) *coordinationv1.Lease {
+	return &coordinationv1.Lease{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: "test"},
+		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: new(int32(15))},
+	}
+}
+
+func isForLeases(r request) bool { return r.resource == "leases" }
+
 func TestFenceAllowsWritesOnlyWhileTheLeaseIsHeld(t *testing.T) {
 	renewed := func(age time.Duration) func(*election) {
-		return func(e *election) { e.lock.renewed.Store(new(time.Now().Add(-age))) }
+		return func(e *election) { e.lock.deadline.Store(new(time.Now().Add(renewDeadline - age))) }
 	}
 	tests := []struct {
 		name         string
@@ -72,7 +89,7 @@ func TestFenceAllowsWritesOnlyWhileTheLeaseIsHeld(t *testing.T) {
 					t.Fatal(err)
 				}
 				test.prepare(e)
-				transport := e.fence(promhttp.RoundTripperFunc(func(*http.Request) (*http.Response, error) {
+				transport := e.fence(roundTripperFunc(func(*http.Request) (*http.Response, error) {
 					return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
 				}))
 
@@ -137,14 +154,154 @@ func TestRunFailsWhenTheLeaseIsLost(t *testing.T) {
 		server := newAPIServer()
 		r := startReplica(t, server)
 
-		server.reject(func(r request) bool { return r.resource == "leases" })
+		server.reject(isForLeases)
 		advance(renewDeadline / 2)
 		checkError(t, "a write before the renew deadline", r.write("early"), "")
 		advance(renewDeadline / 2)
 		checkError(t, "a write after the renew deadline", r.write("late"), fenced)
-
-		advance(retryPeriod) // the elector counts from its first failed attempt
 		checkError(t, "Run", r.result(), "leader election lost")
+	})
+}
+
+// busyLeader is a leader with a task and a reconcile that wait for their contexts, and a key that is requeued all the time.
+type busyLeader struct {
+	*replica
+	started  atomic.Int32 // reconciles of the requeued key
+	canceled atomic.Int32 // of the two that wait
+}
+
+func startBusyLeader(t *testing.T, server *apiServer, args ...string) *busyLeader {
+	server.put(t, "webapps", webApp("prod", "slow"))
+	server.put(t, "webapps", webApp("prod", "periodic"))
+	l := &busyLeader{replica: newReplica(t, server, args...)}
+	waitForCancel := func(ctx context.Context) error {
+		<-ctx.Done()
+		l.canceled.Add(1)
+		return ctx.Err()
+	}
+	l.addController("webapp", controller.Options{}, func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+		if key.Name == "slow" {
+			return controller.Result{}, waitForCancel(ctx)
+		}
+		l.started.Add(1)
+		return controller.Result{RequeueAfter: 100 * time.Millisecond}, nil
+	})
+	l.AddTask(waitForCancel)
+	l.start()
+	return l
+}
+
+func (l *busyLeader) checkCanceled(when string, want int32) {
+	l.t.Helper()
+	if got := l.canceled.Load(); got != want {
+		l.t.Errorf("%s: got %d canceled of the task and the reconcile, want %d", when, got, want)
+	}
+}
+
+func TestAllWorkEndsAtTheRenewDeadline(t *testing.T) {
+	tests := []struct {
+		name, leaseDuration string
+		fault               func(*apiServer, func(request) bool)
+		wantDeadline        time.Duration
+	}{
+		{"Lease requests hang", "15s", (*apiServer).hang, 10 * time.Second},
+		{"Lease requests fail", "15s", (*apiServer).reject, 10 * time.Second},
+		{"a long Lease", "90s", (*apiServer).hang, 85 * time.Second},
+		{"a short Lease", "9s", (*apiServer).hang, 6 * time.Second},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server, deadline := newAPIServer(), time.Now().Add(test.wantDeadline)
+				l := startBusyLeader(t, server, "--leader-elect-lease-duration="+test.leaseDuration)
+				test.fault(server, isForLeases) // before the first renewal that follows the start
+
+				advance(time.Until(deadline) - time.Millisecond)
+				l.checkCanceled("just before the deadline", 0)
+				checkError(t, "Run just before the deadline", l.result(), errRunning.Error())
+				started := l.started.Load()
+
+				advance(time.Millisecond)
+				l.checkCanceled("at the deadline", 2)
+				checkError(t, "Run at the deadline", l.result(), "leader election lost")
+				advance(time.Minute)
+				if got := l.started.Load() - started; got != 0 {
+					t.Errorf("got %d reconciles from the deadline on, want none", got)
+				}
+			})
+		})
+	}
+}
+
+// A process that resumes finds the deadline passed, and its goroutines and timers wake up in any order.
+func TestResumedLeaderNeitherReconcilesNorRenews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		l := startBusyLeader(t, server, "--watch-canary-interval=0")
+		started, version := l.started.Load(), server.list("leases")[0].GetResourceVersion()
+
+		l.election.lock.deadline.Store(new(time.Now())) // its timer is late
+		advance(renewDeadline)
+
+		if got := l.started.Load() - started; got != 0 {
+			t.Errorf("got %d reconciles after the deadline, want none", got)
+		}
+		if got := server.list("leases")[0].GetResourceVersion(); got != version {
+			t.Errorf("got the Lease with resourceVersion %s, want still %s", got, version)
+		}
+		checkError(t, "Run", l.result(), "leader election lost")
+	})
+}
+
+func TestLeaderStopsWhenItSeesAnotherHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		l := startBusyLeader(t, server)
+
+		server.put(t, "leases", leaseHeldBy("other"))
+		advance(retryPeriod)
+
+		l.checkCanceled("after the next renewal", 2)
+		checkError(t, "Run", l.result(), "leader election lost")
+		if got := leaseHolder(server); got != "other" {
+			t.Errorf("got the holder %q, want still other", got)
+		}
+	})
+}
+
+func TestLongLeaseOutlastsAnOutageAndIsHandedOverQuickly(t *testing.T) {
+	for name, fault := range map[string]func(*apiServer, func(request) bool){"hang": (*apiServer).hang, "fail": (*apiServer).reject} {
+		t.Run("requests "+name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := newAPIServer()
+				leader := startReplica(t, server, "--leader-elect-lease-duration=90s")
+				standby := startReplica(t, server, "--leader-elect-lease-duration=90s")
+
+				fault(server, func(request) bool { return true })
+				advance(time.Minute)
+				fault(server, nil)
+				advance(2 * time.Minute)
+				checkError(t, "the leader's write after the outage", leader.write("first"), "")
+				checkError(t, "the standby's write after the outage", standby.write("second"), fenced)
+
+				leader.cancel()
+				advance(maxAcquireInterval)
+				checkError(t, "the standby's write after the handover", standby.write("third"), "")
+			})
+		})
+	}
+}
+
+func TestLeaderOutlastsTwoRequestsThatHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		r := startReplica(t, server, "--watch-canary-interval=0")
+
+		var requests atomic.Int32
+		server.hang(func(r request) bool { return isForLeases(r) && requests.Add(1) <= 2 })
+		advance(time.Minute)
+
+		checkError(t, "a write", r.write("config"), "")
 	})
 }
 
@@ -179,11 +336,7 @@ func TestStandbyWaitsForTheLeaseOfACrashedLeaderToExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
 		server.put(t, "webapps", webApp("prod", "web"))
-		server.put(t, "leases", &coordinationv1.Lease{
-			TypeMeta:   metav1.TypeMeta{APIVersion: "coordination.k8s.io/v1", Kind: "Lease"},
-			ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: "test"},
-			Spec:       coordinationv1.LeaseSpec{HolderIdentity: new("crashed"), LeaseDurationSeconds: new(int32(15))},
-		})
+		server.put(t, "leases", leaseHeldBy("crashed"))
 		expiry := time.Now().Add(15 * time.Second)
 		r := startReplica(t, server)
 
@@ -256,6 +409,42 @@ func TestShutdownHoldsTheLeaseUntilReconcilesHaveEnded(t *testing.T) {
 	})
 }
 
+func TestShutdownCancelsReconcilesInTimeToReleaseTheLease(t *testing.T) {
+	for timeout, wantCanceledAfter := range map[string]time.Duration{"30s": 25 * time.Second, "2s": time.Second} {
+		t.Run(timeout, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := newAPIServer()
+				l := startBusyLeader(t, server, "--shutdown-timeout="+timeout)
+
+				l.cancel()
+				advance(wantCanceledAfter - time.Millisecond)
+				l.checkCanceled("while the reconcile may still finish", 1)
+				advance(time.Millisecond)
+				l.checkCanceled("after that", 2)
+
+				checkError(t, "Run", l.result(), "")
+				if got := leaseHolder(server); got != "" {
+					t.Errorf("got the holder %q, want a released Lease", got)
+				}
+			})
+		})
+	}
+}
+
+func TestLosingTheLeaseCutsTheShutdownShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		l := startBusyLeader(t, server)
+
+		l.cancel()
+		server.hang(isForLeases)
+		advance(renewDeadline)
+
+		l.checkCanceled("at the renew deadline", 2)
+		checkError(t, "Run", l.result(), "leader election lost")
+	})
+}
+
 func TestShutdownTimeoutFencesReconcilesAndKeepsTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
@@ -269,6 +458,10 @@ func TestShutdownTimeoutFencesReconcilesAndKeepsTheLease(t *testing.T) {
 		if got, want := leaseHolder(server), r.election.lock.Identity(); got != want {
 			t.Errorf("got the holder %q, want still %q", got, want)
 		}
+
+		standby := startReplica(t, server)
+		advance(leaseDuration + maxAcquireInterval)
+		checkError(t, "a standby's write after the Lease has expired", standby.write("next"), "")
 	})
 }
 

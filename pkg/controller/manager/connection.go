@@ -1,0 +1,56 @@
+package manager
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+)
+
+// closeConnectionOnFailure is for rest.Config.Wrap, in the clients of Leases. It closes the connection of a request
+// that times out, fails or gets a 5xx, so that the next one can reach another API server. Go would keep using the
+// connection to a frozen server for 45 seconds, and that to a server without etcd forever.
+//
+// client-go shares one HTTP/2 connection between clients with equal TLS settings, unless their config has Dial or
+// Proxy. So the clientsets of the controllers leave that server too, and their requests in flight fail.
+func closeConnectionOnFailure(next http.RoundTripper) http.RoundTripper {
+	return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+		if r.URL.Query().Has("watch") {
+			return next.RoundTrip(r) // see informer.WatchIdleTimeout
+		}
+		var connection atomic.Pointer[net.Conn]
+		ctx := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
+			GotConn: func(info httptrace.GotConnInfo) { connection.Store(&info.Conn) },
+		})
+		response, err := roundTripAndRead(next, r.WithContext(ctx))
+		failed := err != nil || response.StatusCode >= http.StatusInternalServerError
+		canceled := errors.Is(ctx.Err(), context.Canceled) // by the caller, which says nothing about the server
+		if c := connection.Load(); c != nil && failed && !canceled {
+			(*c).Close()
+		}
+		return response, err
+	})
+}
+
+// roundTripAndRead returns a response whose body is in memory, because a server can also stop after the headers.
+func roundTripAndRead(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	response, err := next.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	body, err := io.ReadAll(response.Body)
+	response.Body.Close()
+	if err != nil {
+		return nil, err
+	}
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return response, nil
+}
+
+type roundTripperFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

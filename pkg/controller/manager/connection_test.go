@@ -1,0 +1,98 @@
+package manager
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/rest"
+)
+
+// recordedConn records that it was closed.
+type recordedConn struct {
+	net.Conn
+	closed bool
+}
+
+func (c *recordedConn) Close() error {
+	c.closed = true
+	return nil
+}
+
+// over returns a transport that tells the trace of each request that it uses the connection, as http.Transport does.
+func over(connection net.Conn, next roundTripperFunc) roundTripperFunc {
+	return func(r *http.Request) (*http.Response, error) {
+		if trace := httptrace.ContextClientTrace(r.Context()); trace != nil && trace.GotConn != nil {
+			trace.GotConn(httptrace.GotConnInfo{Conn: connection})
+		}
+		return next(r)
+	}
+}
+
+// hangingBody delivers nothing until its context ends.
+type hangingBody struct{ ctx context.Context }
+
+func (b hangingBody) Read([]byte) (int, error) {
+	<-b.ctx.Done()
+	return 0, b.ctx.Err()
+}
+
+func (hangingBody) Close() error { return nil }
+
+func TestOnlyAFailureOfTheServerClosesTheConnectionOfALeaseRequest(t *testing.T) {
+	status := func(code int32) roundTripperFunc {
+		return func(*http.Request) (*http.Response, error) { return failure(code, "") }
+	}
+	noResponse := func(r *http.Request) (*http.Response, error) {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	noBody := func(r *http.Request) (*http.Response, error) {
+		return &http.Response{StatusCode: http.StatusOK, Body: hangingBody{r.Context()}}, nil
+	}
+	tests := []struct {
+		name        string
+		server      roundTripperFunc
+		cancelAfter time.Duration
+		wantClosed  bool
+	}{
+		{"no response", noResponse, time.Minute, true},
+		{"no body", noBody, time.Minute, true},
+		{"500", status(http.StatusInternalServerError), time.Minute, true},
+		{"504", status(http.StatusGatewayTimeout), time.Minute, true},
+		{"403", status(http.StatusForbidden), time.Minute, false},
+		{"429", status(http.StatusTooManyRequests), time.Minute, false},
+		{"canceled by the caller", noResponse, time.Second, false},
+	}
+	clients := map[string]func(context.Context, *Manager){
+		"election": func(ctx context.Context, m *Manager) { m.election.elector.Run(ctx) },
+		"canary":   func(ctx context.Context, m *Manager) { m.canary.Run(ctx) },
+	}
+	for _, test := range tests {
+		for client, run := range clients {
+			t.Run(client+"/"+test.name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					connection, o := &recordedConn{}, parseOptions(t)
+					o.Config = &rest.Config{Host: "http://apiserver", Transport: over(connection, test.server)}
+					m, err := New(o)
+					if err != nil {
+						t.Fatal(err)
+					}
+					defer m.events.Shutdown()
+					ctx, cancel := context.WithCancel(t.Context())
+					time.AfterFunc(test.cancelAfter, cancel)
+
+					run(ctx, m)
+
+					if connection.closed != test.wantClosed {
+						t.Errorf("got a closed connection: %t, want %t", connection.closed, test.wantClosed)
+					}
+				})
+			})
+		}
+	}
+}
