@@ -12,7 +12,7 @@ namespaces: []
 # Each name adds a Deployment that reconciles the objects labeled steadwatch.tejo.dev/shard=NAME.
 shards: []
 
-# Additional controller flags, for example [--workers=8, --default-gateway=gateways/public].
+# Additional controller flags, for example [--workers=8, --leader-elect-lease-duration=90s, --default-gateway=gateways/public].
 flags: []
 
 # Pods per Deployment: one leader, the others standbys.
@@ -41,6 +41,11 @@ monitoring:
 
 networkPolicy:
   # Admits only connections to the metrics port, from namespaces labeled metrics=enabled.
+  enabled: false
+
+flowSchema:
+  # Sends the requests for the Leases to the priority level leader-election of API Priority and Fairness, so that the
+  # leader stays while other clients overload the API server.
   enabled: false
 
 rbac:

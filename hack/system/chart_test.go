@@ -53,15 +53,17 @@ func TestChartMatchesKustomize(t *testing.T) {
 shards: [blue]
 monitoring: {enabled: true}
 networkPolicy: {enabled: true}
+flowSchema: {enabled: true}
 rbac: {tlsSecrets: true, routeEditors: true}`, `
 resources: [manifests, manifests/shard, manifests/monitoring]
 components:
+- manifests/components/flow-schema
 - manifests/components/network-policy
 - manifests/components/route-editors
 - manifests/components/tls-secrets`},
 		"workload": {`
 replicas: 3
-flags: [--workers=8]
+flags: [--leader-elect-lease-duration=90s]
 resources: {limits: {memory: 1Gi}}
 nodeSelector: {pool: system}
 tolerations: [{operator: Exists}]
@@ -71,7 +73,7 @@ patches:
 - target: {kind: Deployment}
   patch: |
     - {op: add, path: /spec/replicas, value: 3}
-    - {op: add, path: /spec/template/spec/containers/0/args/-, value: --workers=8}
+    - {op: add, path: /spec/template/spec/containers/0/args/-, value: --leader-elect-lease-duration=90s}
     - {op: add, path: /spec/template/spec/containers/0/resources/limits/memory, value: 1Gi}
     - {op: add, path: /spec/template/spec/nodeSelector, value: {pool: system}}
     - {op: add, path: /spec/template/spec/tolerations, value: [{operator: Exists}]}

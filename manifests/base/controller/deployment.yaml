@@ -33,7 +33,7 @@ spec:
       - name: controller
         image: registry.example/steadwatch/controller # a placeholder, replaced by "make deploy"
         args:
-        - --shutdown-timeout=30s # less than terminationGracePeriodSeconds
+        - --shutdown-timeout=30s # terminationGracePeriodSeconds also leaves time to release the Lease
         env:
         - name: GOMEMLIMIT # collects garbage sooner when memory gets short
           valueFrom:

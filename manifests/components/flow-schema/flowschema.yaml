@@ -1,0 +1,24 @@
+# API Priority and Fairness puts the requests of most service accounts into the priority level workload-low. While other
+# clients fill that, renewals wait in its queues, and the leader exits. This sends the requests for the Leases, those of
+# shards included, to the level that Kubernetes reserves for leader election. All other requests stay where they are.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  name: steadwatch-leases
+spec:
+  priorityLevelConfiguration:
+    name: leader-election
+  matchingPrecedence: 250 # after those for the Leases of Kubernetes' own components, at 100 and 200
+  distinguisherMethod:
+    type: ByUser
+  rules:
+  - subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: steadwatch
+        namespace: steadwatch-system
+    resourceRules:
+    - apiGroups: [coordination.k8s.io]
+      resources: [leases]
+      verbs: [get, list, watch, create, update]
+      namespaces: [steadwatch-system]

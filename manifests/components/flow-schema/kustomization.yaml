@@ -1,0 +1,5 @@
+# Keeps the leader in office while other clients overload the API server.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources:
+- flowschema.yaml
