@@ -6,12 +6,14 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -21,7 +23,7 @@ import (
 )
 
 // apiServer is an in-memory API server behind an http.RoundTripper, so that it works in a synctest bubble. It serves
-// get, list, watch, create and update for any namespaced resource, in JSON. It deletes nothing, and an object that
+// get, list, watch, create and update for any namespaced resource, in JSON. Only a test deletes, and an object that
 // leaves a selector causes no event. The tests with a real API server are in hack/system.
 type apiServer struct {
 	mu       sync.Mutex
@@ -58,17 +60,21 @@ func (r request) selects(key objectKey, o *unstructured.Unstructured) bool {
 type watcher struct {
 	request request
 	changes chan change
+	silent  bool // it neither delivers nor ends
 }
 
 func newAPIServer() *apiServer {
 	return &apiServer{objects: map[objectKey]*unstructured.Unstructured{}, watches: map[*watcher]bool{}}
 }
 
-// reject makes matching requests fail with status 403, and silences matching watches that are open. nil ends that.
+// reject makes matching requests fail with status 403, until the next call. Matching watches that are open go silent for good.
 func (s *apiServer) reject(matches func(request) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rejected = matches
+	for w := range s.watches {
+		w.silent = w.silent || matches != nil && matches(w.request)
+	}
 }
 
 // hang leaves new matching requests without a response. nil ends that for later ones.
@@ -87,6 +93,15 @@ func (s *apiServer) put(t *testing.T, resource string, o metav1.Object) {
 	}
 	s.mu.Lock()
 	s.store(objectKey{resource, o.GetNamespace(), o.GetName()}, &unstructured.Unstructured{Object: content})
+	s.mu.Unlock()
+	synctest.Wait()
+}
+
+// delete removes an object that exists, and waits until the managers have reacted.
+func (s *apiServer) delete(key objectKey) {
+	s.mu.Lock()
+	s.publish(change{key: key, eventType: watch.Deleted, object: s.objects[key].DeepCopy()})
+	delete(s.objects, key)
 	s.mu.Unlock()
 	synctest.Wait()
 }
@@ -132,7 +147,7 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	case r.Method != http.MethodGet:
 		return s.write(parsed, r.Body)
 	case parsed.isWatch:
-		return s.watch(r.Context(), parsed, query.Get("resourceVersion"))
+		return s.watch(r.Context(), parsed, query)
 	case parts[3] == "":
 		metadata := metav1.ListMeta{ResourceVersion: strconv.Itoa(len(s.history))}
 		return respond(http.StatusOK, map[string]any{"metadata": metadata, "items": s.selected(parsed)})
@@ -173,26 +188,30 @@ func (s *apiServer) store(key objectKey, o *unstructured.Unstructured) {
 	if s.objects[key] == nil {
 		c.eventType = watch.Added
 	}
-	s.history = append(s.history, c)
-	o.SetResourceVersion(strconv.Itoa(len(s.history)))
 	s.objects[key] = o
+	s.publish(c)
+}
+
+// publish gives a change its resourceVersion, and sends it to the watches.
+func (s *apiServer) publish(c change) {
+	s.history = append(s.history, c)
+	c.object.SetResourceVersion(strconv.Itoa(len(s.history)))
 	for w := range s.watches {
-		if s.rejected == nil || !s.rejected(w.request) {
-			w.send(c)
-		}
+		w.send(c)
 	}
 }
 
 func (w *watcher) send(c change) {
-	if w.request.selects(c.key, c.object) {
+	if !w.silent && w.request.selects(c.key, c.object) {
 		w.changes <- c
 	}
 }
 
-// watch streams the changes after a resourceVersion, until ctx is canceled.
-func (s *apiServer) watch(ctx context.Context, r request, resourceVersion string) (*http.Response, error) {
-	since, err := strconv.Atoi(resourceVersion)
-	if err != nil {
+// watch streams the changes after the query's resourceVersion, until its timeoutSeconds or until ctx is canceled.
+func (s *apiServer) watch(ctx context.Context, r request, query url.Values) (*http.Response, error) {
+	since, versionErr := strconv.Atoi(query.Get("resourceVersion"))
+	timeout, timeoutErr := time.ParseDuration(query.Get("timeoutSeconds") + "s")
+	if versionErr != nil || timeoutErr != nil {
 		return failure(http.StatusBadRequest, metav1.StatusReasonBadRequest)
 	}
 	w := &watcher{request: r, changes: make(chan change, 100)} // more than any test makes at once
@@ -200,7 +219,16 @@ func (s *apiServer) watch(ctx context.Context, r request, resourceVersion string
 		w.send(c)
 	}
 	s.watches[w] = true
+	ctx, end := context.WithCancel(ctx)
+	timer := time.AfterFunc(timeout, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if !w.silent {
+			end()
+		}
+	})
 	context.AfterFunc(ctx, func() {
+		timer.Stop()
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.watches, w)

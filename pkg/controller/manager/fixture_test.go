@@ -86,7 +86,7 @@ type replica struct {
 }
 
 // newReplica returns a replica without controllers. Its Leases are in the namespace system.
-func newReplica(t *testing.T, server *apiServer, args ...string) *replica {
+func newReplica(t *testing.T, server http.RoundTripper, args ...string) *replica {
 	t.Helper()
 	o := parseOptions(t, args...)
 	o.Config = &rest.Config{Host: "http://apiserver", Transport: server}
@@ -114,9 +114,10 @@ func (r *replica) addController(name string, o controller.Options, reconcile con
 }
 
 // start calls Run in the background, and gives it a second to sync and to reconcile.
-func (r *replica) start() {
-	var ctx context.Context
-	ctx, r.cancel = context.WithCancel(r.t.Context())
+func (r *replica) start() { r.startWithContext(r.t.Context()) }
+
+func (r *replica) startWithContext(ctx context.Context) {
+	ctx, r.cancel = context.WithCancel(ctx)
 	go func() {
 		defer close(r.done)
 		r.err = r.Run(ctx)

@@ -32,6 +32,7 @@ func (m *Manager) lead(ctx context.Context, shutDown context.CancelFunc) error {
 			}
 		})
 	}
+	running.Go(func() { m.logUnusableCaches(ctx) })
 	for _, task := range m.tasks {
 		start(task)
 	}
@@ -48,6 +49,20 @@ func (m *Manager) lead(ctx context.Context, shutDown context.CancelFunc) error {
 	case <-ctx.Done():
 	}
 	return errors.Join(failure, m.drain(&running, cancelReconciles))
+}
+
+// logUnusableCaches names each cache that has not synced or is not confirmed, twice a minute until there is none.
+func (m *Manager) logUnusableCaches(ctx context.Context) {
+	_ = wait.PollUntilContextCancel(ctx, 30*time.Second, false, func(context.Context) (bool, error) { // fails only on shutdown
+		allUsable := true
+		for _, i := range m.factory.Informers() {
+			if err := i.SyncError(); err != nil {
+				klog.FromContext(ctx).Error(err, "Objects wait for a cache", "resource", i.String(), "namespace", i.Namespace())
+				allUsable = false
+			}
+		}
+		return allUsable, nil
+	})
 }
 
 // drain waits for the controllers and tasks during the shutdown, while the Lease is still renewed.

@@ -63,7 +63,8 @@ func TestRunReturnsErrorsOfTheSetup(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newReplica(t, newAPIServer())
+				server := newAPIServer()
+				r := newReplica(t, server)
 				r.addController("first", controller.Options{}, nil)
 				setup := func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
 					t.Cleanup(queue.ShutDown)
@@ -75,6 +76,9 @@ func TestRunReturnsErrorsOfTheSetup(t *testing.T) {
 				r.start()
 
 				checkError(t, "Run", r.result(), test.wantErr)
+				if got := len(server.list("leases")); got != 0 {
+					t.Errorf("got %d Leases, want none", got)
+				}
 			})
 		})
 	}

@@ -1,0 +1,262 @@
+package manager
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+var configMaps = corev1.SchemeGroupVersion.WithResource("configmaps")
+
+func configMap(namespace, name string) *corev1.ConfigMap {
+	return &corev1.ConfigMap{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+	}
+}
+
+// holdLease lets the test play the previous leader, until it calls release.
+func holdLease(t *testing.T, server *apiServer) (release func()) {
+	lease := leaseHeldBy("previous")
+	lease.Spec.LeaseDurationSeconds = new(int32(3600))
+	server.put(t, "leases", lease)
+	return func() { server.put(t, "leases", leaseHeldBy("")) }
+}
+
+// versions has the resourceVersion of each object, by kind and name.
+type versions map[string]string
+
+// A controller can undo its predecessor's work only if it reads something older than what that has left.
+func TestNewLeaderReadsNothingOlderThanItsElection(t *testing.T) {
+	faults := []struct {
+		name     string
+		affects  func(request) bool
+		duration time.Duration
+	}{
+		{"silent watch", func(r request) bool { return r.isWatch }, 0},
+		{"cut off", func(request) bool { return true }, 45 * time.Second},
+	}
+	missed := map[string]func(*testing.T, *apiServer){
+		"primary update":     func(t *testing.T, s *apiServer) { s.put(t, "webapps", webApp("prod", "old")) },
+		"primary creation":   func(t *testing.T, s *apiServer) { s.put(t, "webapps", webApp("prod", "new")) },
+		"primary deletion":   func(_ *testing.T, s *apiServer) { s.delete(objectKey{"webapps", "prod", "old"}) },
+		"secondary update":   func(t *testing.T, s *apiServer) { s.put(t, "configmaps", configMap("prod", "old")) },
+		"secondary creation": func(t *testing.T, s *apiServer) { s.put(t, "configmaps", configMap("prod", "new")) },
+		"secondary deletion": func(_ *testing.T, s *apiServer) { s.delete(objectKey{"configmaps", "prod", "old"}) },
+	}
+	for _, fault := range faults {
+		for name, change := range missed {
+			t.Run(fault.name+"/"+name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					server := newAPIServer()
+					server.put(t, "webapps", webApp("prod", "web"))
+					server.put(t, "webapps", webApp("prod", "old"))
+					server.put(t, "configmaps", configMap("prod", "old"))
+					release := holdLease(t, server)
+					reads := startReader(t, server)
+
+					server.reject(fault.affects)
+					change(t, server)
+					advance(fault.duration)
+					server.reject(nil)
+					release()
+					advance(2 * time.Minute) // the informers may be in their backoff
+
+					want := versions{}
+					for _, o := range append(server.list("webapps"), server.list("configmaps")...) {
+						want[o.GetKind()+" "+o.GetName()] = o.GetResourceVersion()
+					}
+					for _, reader := range []string{"reconcile of web", "task"} {
+						got, _ := reads.Load(reader)
+						if diff := cmp.Diff(want, got); diff != "" {
+							t.Errorf("what the first %s has read (-want +got):\n%s", reader, diff)
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+// startReader starts a replica with a task and a controller that read all WebApps and ConfigMaps from the caches. It
+// returns the versions that the task has read, and the first reconcile of each object.
+func startReader(t *testing.T, server *apiServer) (reads *sync.Map) {
+	reads = new(sync.Map)
+	indexers := map[string]cache.Indexer{}
+	read := func(reader string) {
+		seen := versions{}
+		for kind, indexer := range indexers {
+			for _, item := range indexer.List() {
+				o := item.(metav1.Object)
+				seen[kind+" "+o.GetName()] = o.GetResourceVersion()
+			}
+		}
+		reads.LoadOrStore(reader, seen)
+	}
+	r := newReplica(t, server)
+	r.Add("webapp", webApps, controller.Options{}, func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
+		t.Cleanup(queue.ShutDown)
+		primary := informer.Namespaced[*v1alpha1.WebApp](f, webApps, informer.Options{})
+		primary.AddEventHandler(queue.EnqueueSelf())
+		indexers["WebApp"] = primary.GetIndexer()
+		indexers["ConfigMap"] = informer.Namespaced[*corev1.ConfigMap](f, configMaps, informer.Options{}).GetIndexer()
+		return func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+			read("reconcile of " + key.Name)
+			return controller.Result{}, nil
+		}
+	})
+	r.AddTask(func(context.Context) error {
+		read("task")
+		return nil
+	})
+	r.start()
+	return reads
+}
+
+// reconcileLog has the controller and key of each reconcile. Queue.Recent forgets them while other keys are requeued.
+type reconcileLog struct {
+	mu      sync.Mutex
+	entries []string
+}
+
+func (l *reconcileLog) recordAs(name string) controller.ReconcileFunc {
+	return func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.entries = append(l.entries, name+" "+key.String())
+		return controller.Result{}, nil
+	}
+}
+
+// check ignores order and repetitions. want is sorted.
+func (l *reconcileLog) check(t *testing.T, when string, want ...string) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if diff := cmp.Diff(want, slices.Compact(slices.Sorted(slices.Values(l.entries)))); diff != "" {
+		t.Errorf("%s: reconciles (-want +got):\n%s", when, diff)
+	}
+}
+
+func TestUnconfirmedCacheHoldsUpOnlyItsKeysAndIsReported(t *testing.T) {
+	tests := []struct {
+		name      string
+		namespace string // in which ConfigMaps cannot be listed; "" for all
+		want      []string
+	}{
+		{"in one namespace", "prod", []string{"other prod/web", "other test/web", "reader test/web"}},
+		{"in all namespaces", "", []string{"other prod/web", "other test/web"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := newAPIServer()
+				server.put(t, "webapps", webApp("prod", "web"))
+				server.put(t, "webapps", webApp("test", "web"))
+				release := holdLease(t, server)
+				r, reconciled := newReplica(t, server, "--namespaces=prod,test"), new(reconcileLog)
+				r.Add("reader", webApps, controller.Options{}, func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
+					informer.Namespaced[*v1alpha1.WebApp](f, webApps, informer.Options{}).AddEventHandler(queue.EnqueueSelf())
+					informer.Namespaced[*corev1.ConfigMap](f, configMaps, informer.Options{})
+					return reconciled.recordAs("reader")
+				})
+				r.addController("other", controller.Options{}, reconciled.recordAs("other"))
+				logger := ktesting.NewLogger(ktesting.NopTL{}, ktesting.NewConfig(ktesting.BufferLogs(true), ktesting.Verbosity(0)))
+				r.startWithContext(klog.NewContext(t.Context(), logger))
+
+				// Watches stay healthy, so only the confirmation can find fault with the cache.
+				server.reject(func(r request) bool {
+					return r.resource == "configmaps" && !r.isWatch && (test.namespace == "" || r.namespace == test.namespace)
+				})
+				release()
+
+				const stale = `steadwatch_informer_stale{resource="configmaps",watched_namespace="prod"}`
+				for _, delay := range []time.Duration{maxAcquireInterval + time.Second, time.Hour} {
+					advance(delay)
+					when := delay.String() + " later"
+					reconciled.check(t, when, test.want...)
+					r.checkMetrics(when, map[string]string{stale: "1"})
+					r.checkProbe(when, "/healthz", "")
+					if r.canary.LastObserved().IsZero() {
+						t.Errorf("%s: the canary has observed no write, want it not to wait for the caches", when)
+					}
+					explanation := r.get(debugAddress, "/debug/explain?kind=reader&key=prod/web").Body.String()
+					if want := "broken: the cache of configmaps is stale"; !strings.Contains(explanation, want) {
+						t.Errorf("%s: got the explanation %q, want it to contain %q", when, explanation, want)
+					}
+				}
+				logged := logger.GetSink().(ktesting.Underlier).GetBuffer().String()
+				if want := "Objects wait for a cache"; !strings.Contains(logged, want) {
+					t.Errorf("got the log %.2000q, want it to contain %q", logged, want)
+				}
+
+				server.reject(nil)
+				advance(maxListBackoff + time.Second)
+				reconciled.check(t, "after the confirmation", "other prod/web", "other test/web", "reader prod/web", "reader test/web")
+				r.checkMetrics("after the confirmation", map[string]string{stale: "0"})
+			})
+		})
+	}
+}
+
+func TestOnlyAStandbyPaysForAConfirmation(t *testing.T) {
+	tests := []struct {
+		name      string
+		args      []string
+		standby   bool
+		wantLists int32
+	}{
+		{name: "elected at the first attempt", wantLists: 1},
+		{name: "without leader election", args: []string{"--leader-elect=false"}, wantLists: 1},
+		{name: "a standby", standby: true, wantLists: 2},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := newAPIServer()
+				server.put(t, "webapps", webApp("prod", "web"))
+				release := func() {}
+				if test.standby {
+					release = holdLease(t, server)
+				}
+				var lists atomic.Int32
+				slowLeases := roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+					if strings.Contains(r.URL.Path, "/leases") {
+						time.Sleep(50 * time.Millisecond)
+					} else if !r.URL.Query().Has("watch") {
+						lists.Add(1)
+					}
+					return server.RoundTrip(r)
+				})
+				r := newReplica(t, slowLeases, append(test.args, "--shard=*")...)
+				r.addController("webapp", controller.Options{}, nil)
+				r.start()
+
+				release()
+				advance(maxAcquireInterval + time.Second)
+
+				r.checkReconciled("after the election", "prod/web")
+				if got := lists.Load(); got != test.wantLists {
+					t.Errorf("got %d lists, want %d", got, test.wantLists)
+				}
+			})
+		})
+	}
+}
