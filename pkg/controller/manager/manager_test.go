@@ -144,6 +144,26 @@ func TestOptionsOfAControllerOverrideTheFlags(t *testing.T) {
 	}
 }
 
+func TestWatchIdleTimeoutIsForInformersWithoutTheirOwn(t *testing.T) {
+	r := newReplica(t, newAPIServer(), "--watch-idle-timeout=5s")
+
+	r.Add("webapp", webApps, controller.Options{}, func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
+		t.Cleanup(queue.ShutDown)
+		informer.Namespaced[*v1alpha1.WebApp](f, webApps, informer.Options{})
+		informer.Namespaced[*corev1.ConfigMap](f, configMaps, informer.Options{IdleTimeout: time.Minute})
+		return nil
+	})
+
+	var got []string
+	for _, i := range r.factory.Informers() {
+		got = append(got, fmt.Sprint(i.Resource().Resource, " ", i.Options().IdleTimeout))
+	}
+	want := []string{"webapps 5s", "configmaps 1m0s", "webapps 5s"} // the last one is for the objects of other shards
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("idle timeouts (-want +got):\n%s", diff)
+	}
+}
+
 func TestQPSLimitsAllClientsTogether(t *testing.T) {
 	tests := []struct {
 		name, qps string
@@ -238,7 +258,7 @@ func TestAddedChecksFailOnlyTheirProbe(t *testing.T) {
 func TestSilentWatchesCauseARelistAndFailLiveness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
-		r := startReplica(t, server, "--watch-canary-interval=10s", "--watch-canary-unhealthy-after=1m")
+		r := startReplica(t, server, "--watch-canary-interval=10s", "--watch-canary-unhealthy-after=1m", "--watch-idle-timeout=90s")
 		r.checkProbe("while watches deliver", "/healthz", "")
 
 		server.reject(func(r request) bool { return r.isWatch })

@@ -52,6 +52,7 @@ func (m *Manager) watchOtherShards(c *managed, primary informer.Options) []*info
 		FieldSelector: primary.FieldSelector,
 		Optional:      primary.Optional,
 		Transform:     keepShardLabel,
+		IdleTimeout:   m.options.WatchIdleTimeout,
 	}
 	addRequirement(&o, informer.ShardLabel)
 	if c.primary[0].Namespace() == metav1.NamespaceAll {
