@@ -121,6 +121,7 @@ func TestListFromBeforeTheCallConfirmsNothing(t *testing.T) {
 			advance(10 * time.Millisecond)
 		}
 		i.wantObject("a", "version 11")
+		advance(time.Minute) // the server finishes the slow list
 	})
 }
 
@@ -165,7 +166,7 @@ func TestOptionalResourceIsConfirmedOnlyAsItIsNow(t *testing.T) {
 		i.Confirm()
 		synctest.Wait()
 		i.wantConfirmed(false)
-		advance(2*firstBackoff + time.Second)
+		advance(firstBackoff)
 		i.wantConfirmed(true)
 		i.wantSynced()
 	})
@@ -201,5 +202,20 @@ func TestOwnWriteThatWasDeletedIsNotConfirmed(t *testing.T) {
 		i.wantConfirmed(true)
 		i.wantObject("a", notFound)
 		events.want("delete a")
+	})
+}
+
+func TestConfirmationWaitsForNoBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, firstThen(widgetList(10), widgetList(14, widget("a", "u", 11, validSpec))))
+		i := startWidgetInformer(t, server.config(), Options{})
+		server.intercept(respondWith(http.StatusBadGateway, "", listRequest, watchRequest))
+		advance(outage)
+		server.intercept(nil)
+
+		i.Confirm()
+		advance(time.Second + time.Second/10)
+		i.wantConfirmed(true)
+		i.wantObject("a", "version 11")
 	})
 }

@@ -41,13 +41,23 @@ func newListWatch(s *spec) *listWatch {
 
 // ListWithContext returns all current objects. It fails only if ctx is canceled.
 func (l *listWatch) ListWithContext(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
+	for {
+		list, err := l.list(l.tracker.StartList(ctx))
+		if err == nil || ctx.Err() != nil {
+			return list, err
+		}
+		// A confirmation needs a list that begins now.
+	}
+}
+
+// list retries until it succeeds or ctx is canceled.
+func (l *listWatch) list(ctx context.Context) (runtime.Object, error) {
 	decode := func(raw wire.Raw) runtime.Object {
 		if o, ok := l.decoder.decodeItem(raw); ok {
 			return l.delivered.reuse(l.decoder.transform(o, raw))
 		}
 		return nil
 	}
-	l.tracker.StartList(ctx)
 	list, err := l.spec.client().List(ctx, 0, decode, func(err error) {
 		l.tracker.RecordError(ctx, err)
 		if l.onListError != nil && ctx.Err() == nil {

@@ -77,7 +77,7 @@ func TestNewLeaderReadsNothingOlderThanItsElection(t *testing.T) {
 					advance(fault.duration)
 					server.reject(nil)
 					release()
-					advance(2 * time.Minute) // the informers may be in their backoff
+					advance(15 * time.Second) // for the election, the Reflector's backoff and a relist
 
 					want := versions{}
 					for _, o := range append(server.list("webapps"), server.list("configmaps")...) {
