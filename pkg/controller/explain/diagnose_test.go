@@ -37,7 +37,7 @@ func diagnoseWebApp(app *v1alpha1.WebApp, entry controller.Entry) diagnosis {
 	key := cache.MetaObjectToName(app)
 	s := &snapshot{
 		resource: "webapps",
-		watches:  []watch{{Status: informer.Status{Resource: "webapps", Namespace: app.Namespace}}},
+		watches:  []watch{{Status: informer.Status{Resource: "webapps", Namespace: app.Namespace}, affects: allNamespaces}},
 		entries:  map[cache.ObjectName]controller.Entry{key: entry},
 	}
 	return s.diagnose(key, app, diagnosis{}).sanitized()
@@ -270,7 +270,7 @@ func TestDiagnoseCaches(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := &snapshot{resource: "webapps"}
 			for _, status := range test.watches {
-				s.watches = append(s.watches, watch{Status: status})
+				s.watches = append(s.watches, watch{Status: status, affects: allNamespaces})
 			}
 			checkDiagnosis(t, s.diagnose(key, webApp("web", ready), diagnosis{}), test.want)
 		})
@@ -353,3 +353,5 @@ func TestDiagnosePod(t *testing.T) {
 		})
 	}
 }
+
+func allNamespaces(string) bool { return true }

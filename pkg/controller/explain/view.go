@@ -2,7 +2,6 @@ package explain
 
 import (
 	"errors"
-	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,11 +22,8 @@ type Controller struct {
 	Resource schema.GroupVersionResource
 	// Queue is the controller's work queue.
 	Queue *controller.Queue
-	// Informers are all that the controller reads, including those of Resource, in the order of Factory.Informers.
+	// Informers are all that the controller reads, including those of Resource.
 	Informers []*informer.Informer
-	// Namespaces are those that were passed to informer.NewFactory. A resource that is watched in all of them affects an
-	// object only by the cache of the object's namespace. The default is the namespaces in which Resource is watched.
-	Namespaces []string
 	// ShardLease returns the leader election Lease of a shard, where "" is the default shard. Without it or
 	// without leader election, an explanation does not say whether another shard is running.
 	ShardLease func(shard string) cache.ObjectName
@@ -97,13 +93,7 @@ type snapshot struct {
 // watch is the status of one informer.
 type watch struct {
 	informer.Status
-	requested []string // the namespaces of all informers that were requested together with this one
-}
-
-// affects reports whether objects of a namespace may depend on the cache. The rule is that of Factory.SyncError: of each
-// request they need the informer of their namespace, or all informers if there is none.
-func (w watch) affects(namespace string) bool {
-	return w.Namespace == namespace || !slices.Contains(w.requested, namespace)
+	affects func(namespace string) bool
 }
 
 // location tells the cache apart from those of an object's own namespace.
@@ -116,46 +106,13 @@ func (w watch) location(namespace string) string {
 
 func (v *controllerView) snapshot() *snapshot {
 	s := &snapshot{resource: v.name(), standby: standby(v.leader), entries: map[cache.ObjectName]controller.Entry{}}
-	namespaces := v.namespaces()
-	for rest := v.Informers; len(rest) > 0; {
-		request, requested := rest[:1], []string{rest[0].Namespace()}
-		if beginsWithRequest(rest, namespaces) {
-			request, requested = rest[:len(namespaces)], namespaces
-		}
-		for _, i := range request {
-			s.watches = append(s.watches, watch{Status: i.Status(), requested: requested})
-		}
-		rest = rest[len(request):]
+	for _, i := range v.Informers {
+		s.watches = append(s.watches, watch{Status: i.Status(), affects: i.IsNeededFor})
 	}
 	for _, e := range v.Queue.Entries() {
 		s.entries[e.Key] = e
 	}
 	return s
-}
-
-// namespaces returns Namespaces or its default, sorted.
-func (v *controllerView) namespaces() []string {
-	namespaces := slices.Clone(v.Namespaces)
-	for _, i := range v.Informers {
-		if len(v.Namespaces) == 0 && i.Resource() == v.Resource {
-			namespaces = append(namespaces, i.Namespace())
-		}
-	}
-	slices.Sort(namespaces)
-	return slices.Compact(namespaces)
-}
-
-// beginsWithRequest reports whether the first informers are those of one request for all namespaces of a Factory. Any
-// other request has a single informer.
-func beginsWithRequest(informers []*informer.Informer, namespaces []string) bool {
-	if len(namespaces) == 0 || len(informers) < len(namespaces) {
-		return false
-	}
-	first := informers[0]
-	return slices.EqualFunc(informers[:len(namespaces)], namespaces, func(i *informer.Informer, namespace string) bool {
-		return i.Namespace() == namespace && i.Resource() == first.Resource() &&
-			i.Options().LabelSelector == first.Options().LabelSelector && i.Options().FieldSelector == first.Options().FieldSelector
-	})
 }
 
 // standby is the diagnosis of all objects while this process is not the leader.

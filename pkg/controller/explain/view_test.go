@@ -96,7 +96,7 @@ func TestAStaleCacheMarksTheObjectsThatNeedIt(t *testing.T) {
 		{
 			name:       "each tenant's namespace has a request of its own",
 			namespaces: tenants,
-			secrets:    []informer.Options{{Namespace: "prod"}, {Namespace: "test", LabelSelector: "shared"}},
+			secrets:    []informer.Options{{Namespace: "prod"}, {Namespace: "test"}},
 			forbidden:  "test/secrets",
 			wantStale:  "secrets in namespace test",
 		},
@@ -116,7 +116,6 @@ func TestAStaleCacheMarksTheObjectsThatNeedIt(t *testing.T) {
 				c := Controller{Resource: webAppResource, Queue: newQueue(t, "webapp")}
 				if test.clusterWide {
 					informer.ClusterScoped[*v1alpha1.WebApp](factory, webAppResource, informer.Options{})
-					c.Namespaces = test.namespaces
 				} else {
 					informer.Namespaced[*v1alpha1.WebApp](factory, webAppResource, informer.Options{})
 				}
