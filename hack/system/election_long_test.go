@@ -80,7 +80,8 @@ func TestFlowSchemaKeepsTheLeaderWhileItsPriorityLevelIsFull(t *testing.T) {
 			f.fillPriorityLevel()
 
 			select {
-			case <-exited:
+			case err := <-exited:
+				f.check("whether it has failed", equal(err != nil, true))
 				f.check("whether the leader has exited", equal(true, test.wantExit))
 				f.check("its log", contains(p.logged(), "leader election lost"))
 			case <-time.After(25 * time.Second):

@@ -56,7 +56,7 @@ func (w *writer) write(method, path, body string) {
 func (w *writer) wantDeleted(name, version string) {
 	w.t.Helper()
 	if o := w.mustGet(name); o.ResourceVersion != version || o.DeletionTimestamp == nil {
-		w.t.Fatalf("got version %s with the deletionTimestamp %v, want version %s with one", o.ResourceVersion, o.DeletionTimestamp, version)
+		w.t.Fatalf("got version %s deleted at %v, want version %s, deleted", o.ResourceVersion, o.DeletionTimestamp, version)
 	}
 }
 
@@ -146,7 +146,7 @@ func loseWrites(lose func(http.ResponseWriter), listCode int) interceptor {
 
 // The watch delivers nothing.
 func TestWriteOfUnknownOutcomeIsSettledByARead(t *testing.T) {
-	a := widget("a", "u", 9, validSpec)
+	a, b := widget("a", "u", 9, validSpec), widget("b", "v", 11, validSpec)
 	for name, c := range map[string]struct {
 		method, path, body string
 		live               string
@@ -156,7 +156,7 @@ func TestWriteOfUnknownOutcomeIsSettledByARead(t *testing.T) {
 		"status":      {http.MethodPut, "/a/status", "{}", widgetList(12, widget("a", "u", 11, validSpec)), "a", "version 11"},
 		"not applied": {http.MethodPatch, "/a", "{}", widgetList(12, a), "a", "version 9"},
 		"delete":      {http.MethodDelete, "/a", "", widgetList(12), "a", notFound},
-		"create":      {http.MethodPost, "", `{"metadata":{"name":"b"}}`, widgetList(12, widget("b", "v", 11, validSpec)), "b", "version 11"},
+		"create":      {http.MethodPost, "", `{"metadata":{"name":"b"}}`, widgetList(12, b), "b", "version 11"},
 	} {
 		for how, lose := range lostResponses {
 			runInBubble(t, name+"/"+how, func(t *testing.T) {
@@ -167,8 +167,8 @@ func TestWriteOfUnknownOutcomeIsSettledByARead(t *testing.T) {
 				w.write(c.method, c.path, c.body)
 				w.wantObject(c.object, c.want)
 				server.wantRequests(listRequest, 2)
-				read := server.received(listRequest)[1].URL
-				if got, want := read.Query().Get("fieldSelector"), "metadata.name="+c.object; got != want || read.Query().Has("resourceVersion") {
+				read := server.received(listRequest)[1].URL.Query()
+				if want := "metadata.name=" + c.object; read.Get("fieldSelector") != want || read.Has("resourceVersion") {
 					t.Errorf("got the read %s, want a consistent one with the field selector %s", read, want)
 				}
 			})
