@@ -77,11 +77,11 @@ func TestRelistsTakeThePlaceOfSilentWatches(t *testing.T) {
 		fault             interceptor
 		within            time.Duration
 	}{
-		"one informer":           {1, 1, silence, 65 * time.Second},
-		"no response at all":     {1, 1, withoutHeaders, 65 * time.Second},
-		"20 on one connection":   {1, 20, silence, 65 * time.Second},
-		"the same, no responses": {1, 20, withoutHeaders, 65 * time.Second},
-		"60 informers":           {2, 30, silence, 125 * time.Second},
+		"one informer":           {1, 1, silence, 55 * time.Second},
+		"no response at all":     {1, 1, withoutHeaders, 55 * time.Second},
+		"20 on one connection":   {1, 20, silence, 55 * time.Second},
+		"the same, no responses": {1, 20, withoutHeaders, 55 * time.Second},
+		"60 informers":           {2, 30, silence, 115 * time.Second},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			var version atomic.Int32

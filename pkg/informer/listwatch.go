@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/internalversion"
@@ -17,6 +18,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/staleness"
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
 )
+
+// idleTimeoutAfterFailure applies to a watch whose predecessor has failed. If it is silent too, it holds up a relist.
+const idleTimeoutAfterFailure = 20 * time.Second
 
 // listWatch is the Reflector's ListerWatcher. It yields transformed objects and UndecodableErrors.
 //
@@ -80,7 +84,7 @@ func (l *listWatch) WatchWithContext(ctx context.Context, o metav1.ListOptions) 
 	}
 	idleTimeout := l.spec.idleTimeout()
 	if l.tracker.Snapshot().FailedWatches > 0 {
-		idleTimeout = min(idleTimeout, staleness.PollInterval) // or this watch would hold up the relist, should it fail too
+		idleTimeout = min(idleTimeout, idleTimeoutAfterFailure)
 	}
 	w, err := l.spec.client().Watch(ctx, o, idleTimeout, func(err error) { l.tracker.RecordError(ctx, err) })
 	if err != nil {
