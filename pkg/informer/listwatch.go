@@ -15,6 +15,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/apiserver"
+	"github.com/steadwatch/steadwatch/pkg/informer/internal/assume"
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/staleness"
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
 )
@@ -30,6 +31,8 @@ type listWatch struct {
 	decoder   *decoder
 	tracker   *staleness.Tracker
 	delivered delivered
+	// beforeAdd, if set, is called before the Reflector gets an ADDED event.
+	beforeAdd func(assume.Object)
 	// onListError, if set, is called for each failed list request. The Reflector does not learn of those.
 	onListError func(context.Context, error)
 }
@@ -145,6 +148,9 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	}
 	o = l.decoder.transform(o, raw)
 	l.delivered.apply(d.ctx, eventType, o)
+	if eventType == watch.Added && l.beforeAdd != nil {
+		l.beforeAdd(o)
+	}
 	return eventType, o, nil
 }
 

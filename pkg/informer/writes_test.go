@@ -81,6 +81,25 @@ func TestChangeDuringOwnDeleteIsKept(t *testing.T) {
 	})
 }
 
+// Before the deletion, another client has taken the object out of the selector and put it back.
+func TestDeletedObjectThatReentersTheSelectorStaysDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("a", "u", 9, validSpec))))
+		w := newWriter(t, server, Options{LabelSelector: "!other"})
+		server.intercept(respondWith(http.StatusOK, success, writeRequest))
+
+		w.write(http.MethodDelete, "/a", "")
+		server.send(event("DELETED", widget("a", "u", 11, validSpec)))
+		if got := w.GetStore().List(); len(got) > 0 {
+			t.Fatalf("got %d objects, want none", len(got))
+		}
+		server.send(event("ADDED", widget("a", "u", 12, validSpec)))
+		w.wantDeleted("a", "12")
+		server.send(event("DELETED", widget("a", "u", 13, validSpec)))
+		w.wantObject("a", notFound)
+	})
+}
+
 // Without it, the informer could not tell that the deletion has arrived.
 func TestTransformCannotDropTheDeletionTimestamp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
