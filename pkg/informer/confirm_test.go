@@ -205,17 +205,22 @@ func TestOwnWriteThatWasDeletedIsNotConfirmed(t *testing.T) {
 	})
 }
 
-func TestConfirmationWaitsForNoBackoff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server := newFakeServer(t, firstThen(widgetList(10), widgetList(14, widget("a", "u", 11, validSpec))))
-		i := startWidgetInformer(t, server.config(), Options{})
-		server.intercept(respondWith(http.StatusBadGateway, "", listRequest, watchRequest))
-		advance(outage)
-		server.intercept(nil)
+func TestConfirmationEndsTheBackoffOfAnOutage(t *testing.T) {
+	for name, live := range map[string]string{
+		"the cache is behind": widgetList(14, widget("a", "u", 11, validSpec)),
+		"it matches":          widgetList(14),
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, firstThen(widgetList(10), live))
+			i := startWidgetInformer(t, server.config(), Options{})
+			server.intercept(respondWith(http.StatusBadGateway, "", listRequest, watchRequest))
+			advance(outage)
+			server.intercept(nil)
 
-		i.Confirm()
-		advance(time.Second + time.Second/10)
-		i.wantConfirmed(true)
-		i.wantObject("a", "version 11")
-	})
+			i.Confirm()
+			advance(time.Second + time.Second/10)
+			i.wantConfirmed(true)
+			i.wantResourceVersion("14")
+		})
+	}
 }

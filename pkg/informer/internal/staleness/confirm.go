@@ -60,7 +60,8 @@ func (c *Checker) confirm(ctx context.Context) bool {
 				return false
 			}
 		}
-		return c.cache.HasAllWrites() && !c.tracker.Snapshot().NotInstalled()
+		// After a failed request the cache may match, but only a relist gets it out of its backoff.
+		return c.cache.HasAllWrites() && c.tracker.Snapshot().RequestErr == nil
 	}
 	briefly, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
