@@ -1,23 +1,25 @@
-// Package faultproxy is a proxy between a client and a real API server that does to their traffic what bad networks do:
+// Package faultproxy is a proxy between a client and real API servers that does to their traffic what bad networks do:
 //
 //	proxy, err := faultproxy.Start(control.Config())
 //	client := kubernetes.NewForConfigOrDie(proxy.Config())
-//	proxy.Add(faultproxy.Rule{URL: "watch=true", Freeze: true})
+//	lift := proxy.Add(faultproxy.Rule{URL: "watch=true", Freeze: true})
 //
-// As behind a load balancer, a client's connection ends at the proxy. The proxy answers HTTP/2 pings, and 502 when the API
-// server is down.
+// As behind a load balancer, a client's connection ends at the proxy, and stays with one API server. The proxy answers HTTP/2
+// pings, and 502 when that API server is down. It understands watches in JSON and protobuf.
 package faultproxy
 
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"log"
 	"net"
 	"net/http"
 	"net/http/httputil"
-	"strings"
+	"net/url"
 	"sync"
+	"time"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/cert"
@@ -25,53 +27,54 @@ import (
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 )
 
-// Rule does something to all requests whose URL contains a text.
-type Rule struct {
-	URL  string // such as "watch=true"
-	Open bool   // only for watches that are open now
-
-	// Status is the HTTP status of each response, which has no body. Open watches end.
-	Status int
-	// Freeze leaves requests without a response. Watches stay open and deliver nothing more.
-	Freeze bool
-	// Connection, with Freeze, does that to all requests over the same connections as the watches that are open now.
-	Connection bool
-}
-
 // Proxy is a running proxy.
 type Proxy struct {
-	forward     httputil.ReverseProxy
 	address     string // host and port
 	certificate tls.Certificate
 	ca          []byte
 
-	mu      sync.Mutex
-	server  *http.Server
-	rules   []Rule
-	watches map[*watch]bool // that are open
-	frozen  map[any]bool    // watches and connections
+	mu          sync.Mutex
+	server      *http.Server
+	backends    []backend // for new connections
+	rules       []*rule
+	connections map[net.Conn]bool // that are open
+	watches     map[*watch]bool   // that are open
+	counts      Counts
+	afterWrite  func(*http.Request) (lose bool)
+
+	// writing is locked for reading by each write until afterWrite has returned. A watch locks it to wait for those.
+	writing sync.RWMutex
 }
+
+// Counts is what has arrived at a proxy since its start.
+type Counts struct{ Requests, Connections int }
+
+// backend is an API server.
+type backend struct {
+	url       *url.URL
+	transport http.RoundTripper
+}
+
+// connection is a connection of a client. The context of each request has it, under connectionKey.
+type connection struct{ backend backend }
+
+type connectionKey struct{}
+
+func connectionOf(r *http.Request) *connection {
+	return r.Context().Value(connectionKey{}).(*connection)
+}
+
+var discard = log.New(io.Discard, "", 0)
 
 // Start starts a proxy for the API server and the user of config.
 func Start(config *rest.Config) (*Proxy, error) {
-	target, _, err := rest.DefaultServerUrlFor(config)
-	if err != nil {
-		return nil, err
-	}
-	transport, err := rest.TransportFor(config)
-	if err != nil {
-		return nil, err
-	}
 	port, err := controlplane.FreePort() // which stays free between Close and Up
 	if err != nil {
 		return nil, err
 	}
-	p := &Proxy{address: "127.0.0.1:" + port, watches: map[*watch]bool{}, frozen: map[any]bool{}}
-	p.forward = httputil.ReverseProxy{
-		Transport:      transport,
-		Rewrite:        func(r *httputil.ProxyRequest) { r.SetURL(target) },
-		ModifyResponse: p.open,
-		ErrorLog:       log.New(io.Discard, "", 0),
+	p := &Proxy{address: "127.0.0.1:" + port, connections: map[net.Conn]bool{}, watches: map[*watch]bool{}}
+	if err := p.Route(config); err != nil {
+		return nil, err
 	}
 	ca, key, err := cert.GenerateSelfSignedCertKey("127.0.0.1", nil, nil)
 	if err != nil {
@@ -89,6 +92,26 @@ func (p *Proxy) Config() *rest.Config {
 	return &rest.Config{Host: "https://" + p.address, TLSClientConfig: rest.TLSClientConfig{CAData: p.ca}}
 }
 
+// Route sends new connections to these API servers in turn. Open connections stay where they are.
+func (p *Proxy) Route(first *rest.Config, others ...*rest.Config) error {
+	var backends []backend
+	for _, config := range append([]*rest.Config{first}, others...) {
+		target, _, err := rest.DefaultServerUrlFor(config)
+		if err != nil {
+			return err
+		}
+		transport, err := rest.TransportFor(config)
+		if err != nil {
+			return err
+		}
+		backends = append(backends, backend{target, transport})
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.backends = backends
+	return nil
+}
+
 // Up accepts connections again after Close.
 func (p *Proxy) Up() error {
 	l, err := net.Listen("tcp", p.address)
@@ -96,107 +119,128 @@ func (p *Proxy) Up() error {
 		return err
 	}
 	server := &http.Server{
-		Handler:   http.HandlerFunc(p.serve),
-		TLSConfig: &tls.Config{Certificates: []tls.Certificate{p.certificate}},
-		ErrorLog:  p.forward.ErrorLog,
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, connection{}, c)
+		Handler:     http.HandlerFunc(p.serve),
+		TLSConfig:   &tls.Config{Certificates: []tls.Certificate{p.certificate}},
+		ErrorLog:    discard,
+		ConnContext: p.accept,
+		ConnState: func(c net.Conn, state http.ConnState) {
+			if state == http.StateClosed {
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				delete(p.connections, c)
+			}
 		},
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.server = server
 	go func() { _ = server.ServeTLS(l, "", "") }() // it ends with Close
 	return nil
 }
 
-// Close closes all connections and refuses new ones.
-func (p *Proxy) Close() { p.server.Close() }
-
-// connection is the context key for the net.Conn of a request.
-type connection struct{}
-
-// Add puts a rule in force for good.
-func (p *Proxy) Add(rule Rule) {
+// accept chooses the API server for a new connection.
+func (p *Proxy) accept(ctx context.Context, c net.Conn) context.Context {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !rule.Open {
-		p.rules = append(p.rules, rule)
-	}
-	for w := range p.watches {
-		switch {
-		case !strings.Contains(w.request.URL.String(), rule.URL):
-		case rule.Connection:
-			p.frozen[w.request.Context().Value(connection{})] = true
-		case rule.Freeze:
-			p.frozen[w] = true
-		default:
-			w.ReadCloser.Close()
-		}
+	next := p.backends[p.counts.Connections%len(p.backends)]
+	p.counts.Connections++
+	p.connections[c] = true
+	return context.WithValue(ctx, connectionKey{}, &connection{next})
+}
+
+// Close closes all connections and refuses new ones.
+func (p *Proxy) Close() {
+	p.mu.Lock()
+	server := p.server
+	p.mu.Unlock()
+	server.Close()
+}
+
+// CutConnections closes all connections. New ones are accepted.
+func (p *Proxy) CutConnections() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for c := range p.connections {
+		c.(*tls.Conn).NetConn().Close()
 	}
 }
+
+// Counts returns the counts so far.
+func (p *Proxy) Counts() Counts {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.counts
+}
+
+// AfterWrite sets a hook that is called for each request other than a GET that the API server has answered with success,
+// before the client has the response. If the hook returns true, the client gets a reset instead. Calls can be concurrent.
+//
+// From the start of a write until the hook has returned, watches deliver nothing. So a rule that the hook adds also holds
+// back the event of that very write.
+func (p *Proxy) AfterWrite(hook func(*http.Request) (lose bool)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.afterWrite = hook
+}
+
+// errReset has the proxy reset a request.
+var errReset = errors.New("reset")
 
 func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
-	switch rule := p.rule(r); {
-	case rule.Status != 0:
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(rule.Status)
-	case rule.Freeze && !r.URL.Query().Has("watch"):
-		<-r.Context().Done()
-	default:
-		p.forward.ServeHTTP(w, r)
+	forward := httputil.ReverseProxy{
+		Rewrite:   func(out *httputil.ProxyRequest) { out.SetURL(connectionOf(r).backend.url) },
+		Transport: roundTripper(p.roundTrip),
+		ErrorLog:  discard,
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			if errors.Is(err, errReset) {
+				panic(http.ErrAbortHandler)
+			}
+			w.WriteHeader(http.StatusBadGateway)
+		},
 	}
+	forward.ServeHTTP(w, r)
 }
 
-// rule returns the rule for a new request.
-func (p *Proxy) rule(r *http.Request) Rule {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, rule := range p.rules {
-		if strings.Contains(r.URL.String(), rule.URL) {
-			return rule
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// roundTrip answers a request as the rules say.
+func (p *Proxy) roundTrip(r *http.Request) (*http.Response, error) {
+	if IsWatch(r) {
+		return p.watch(r)
+	}
+	rules := p.arrive(r, nil)
+	if err := delay(r.Context(), rules, time.Now()); err != nil {
+		return nil, err
+	}
+	failure := firstFailure(rules)
+	if failure == nil {
+		return p.send(r)
+	}
+	if failure.Applied {
+		if response, err := p.send(r); err == nil {
+			response.Body.Close()
 		}
 	}
-	return Rule{Freeze: p.frozen[r.Context().Value(connection{})]}
+	return failure.response()
 }
 
-// watch is the body of a watch.
-type watch struct {
-	io.ReadCloser
-	proxy   *Proxy
-	request *http.Request
-}
-
-// open is called for each response of the API server.
-func (p *Proxy) open(r *http.Response) error {
-	if !r.Request.URL.Query().Has("watch") || r.StatusCode != http.StatusOK {
-		return nil
-	}
-	w := &watch{r.Body, p, r.Request}
-	r.Body = w
-	frozen := p.rule(r.Request).Freeze
+// send passes a request on to the API server, and calls the hook.
+func (p *Proxy) send(r *http.Request) (*http.Response, error) {
+	transport := connectionOf(r).backend.transport
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.watches[w], p.frozen[w] = true, frozen
-	return nil
-}
-
-func (w *watch) Read(b []byte) (int, error) {
-	n, err := w.ReadCloser.Read(b)
-	w.proxy.mu.Lock()
-	frozen := w.proxy.frozen[w] || w.proxy.frozen[w.request.Context().Value(connection{})]
-	w.proxy.mu.Unlock()
-	if frozen {
-		<-w.request.Context().Done()
-		return 0, io.EOF
+	hook := p.afterWrite
+	p.mu.Unlock()
+	if hook == nil || r.Method == http.MethodGet {
+		return transport.RoundTrip(r)
 	}
-	if err != nil {
-		err = io.EOF // however it has ended
+	p.writing.RLock()
+	defer p.writing.RUnlock()
+	response, err := transport.RoundTrip(r)
+	if err == nil && response.StatusCode < http.StatusMultipleChoices && hook(r) {
+		response.Body.Close()
+		return nil, errReset
 	}
-	return n, err
-}
-
-func (w *watch) Close() error {
-	w.proxy.mu.Lock()
-	defer w.proxy.mu.Unlock()
-	delete(w.proxy.watches, w)
-	return w.ReadCloser.Close()
+	return response, err
 }

@@ -3,6 +3,7 @@ package faultproxy_test
 import (
 	"context"
 	"errors"
+	"net/http"
 	"os"
 	"syscall"
 	"testing"
@@ -11,9 +12,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 	"github.com/steadwatch/steadwatch/hack/faultproxy"
@@ -28,6 +31,7 @@ type fixture struct {
 	*testing.T
 	*faultproxy.Proxy
 	typedcorev1.ConfigMapInterface
+	namespace string
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -38,13 +42,23 @@ func newFixture(t *testing.T) *fixture {
 		t.Fatal(err)
 	}
 	t.Cleanup(proxy.Close)
-	return &fixture{t, proxy, kubernetes.NewForConfigOrDie(proxy.Config()).CoreV1().ConfigMaps(control.Namespace(t))}
+	f := &fixture{T: t, Proxy: proxy, namespace: control.Namespace(t)}
+	f.connect(proxy.Config())
+	return f
+}
+
+func (f *fixture) connect(config *rest.Config) {
+	f.ConfigMapInterface = kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps(f.namespace)
+}
+
+func (f *fixture) tryCreate(name string) error {
+	_, err := f.Create(f.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
+	return err
 }
 
 func (f *fixture) create(name string) {
 	f.Helper()
-	_, err := f.Create(f.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
-	if err != nil {
+	if err := f.tryCreate(name); err != nil {
 		f.Fatal(err)
 	}
 }
@@ -59,7 +73,7 @@ func (f *fixture) open() <-chan watch.Event {
 	return events.ResultChan()
 }
 
-// expect waits for a new object of that name, for "silence", or for "", the end.
+// expect waits for a new object of that name, for an error with that reason, for "silence", or for "", the end.
 func (f *fixture) expect(events <-chan watch.Event, want string) {
 	f.Helper()
 	patience := 30 * time.Second
@@ -69,9 +83,13 @@ func (f *fixture) expect(events <-chan watch.Event, want string) {
 	got := "silence"
 	select {
 	case event := <-events:
-		got = ""
-		if event.Object != nil {
-			got = event.Object.(metav1.Object).GetName()
+		switch o := event.Object.(type) {
+		case nil:
+			got = ""
+		case *metav1.Status:
+			got = string(o.Reason)
+		case metav1.Object:
+			got = o.GetName()
 		}
 	case <-time.After(patience):
 	}
@@ -132,4 +150,116 @@ func TestStatus(t *testing.T) {
 	}
 	f.expect(ended.ResultChan(), "")
 	f.create("a")
+}
+
+func TestLiftedFreezeLosesNoEvent(t *testing.T) {
+	f := newFixture(t)
+	events := f.open()
+	lift := f.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true})
+	f.create("a")
+	f.create("b")
+	f.expect(events, "silence")
+	lift()
+	f.expect(events, "a")
+	f.expect(events, "b")
+}
+
+func TestLag(t *testing.T) {
+	f := newFixture(t)
+	events := f.open()
+	const lag = 500 * time.Millisecond
+	f.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Lag: lag})
+	start := time.Now()
+	f.create("a")
+	f.expect(events, "a")
+	if got := time.Since(start); got < lag {
+		t.Errorf("got the event after %s, want at least %s", got, lag)
+	}
+}
+
+func TestFailedWrites(t *testing.T) {
+	for name, rule := range map[string]faultproxy.Rule{
+		"502":                 {Status: http.StatusBadGateway},
+		"reset":               {Reset: true},
+		"applied, then 502":   {Status: http.StatusBadGateway, Applied: true},
+		"applied, then reset": {Reset: true, Applied: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			rule.Method = http.MethodPost
+			lift := f.Add(rule)
+			err := f.tryCreate("a")
+			if _, isStatus := errors.AsType[*apierrors.StatusError](err); err == nil || isStatus == rule.Reset {
+				t.Errorf("create: got %v, want %s", err, name)
+			}
+			if _, err := f.Get(t.Context(), "a", metav1.GetOptions{}); (err == nil) != rule.Applied {
+				t.Errorf("get: got %v, want the object to exist: %t", err, rule.Applied)
+			}
+			lift()
+			f.create("b")
+		})
+	}
+}
+
+func TestEndAndExpireWatches(t *testing.T) {
+	for _, contentType := range []string{runtime.ContentTypeJSON, runtime.ContentTypeProtobuf} {
+		t.Run(contentType, func(t *testing.T) {
+			f := newFixture(t)
+			config := f.Config()
+			config.ContentType = contentType
+			f.connect(config)
+			events := f.open()
+			f.EndWatches("/configmaps?")
+			f.expect(events, "")
+
+			events = f.open()
+			f.ExpireWatches("/secrets?")
+			f.create("a")
+			f.expect(events, "a")
+			f.ExpireWatches("/configmaps?")
+			f.expect(events, "Expired")
+			f.expect(events, "")
+		})
+	}
+}
+
+func TestAfterWrite(t *testing.T) {
+	f := newFixture(t)
+	f.create("a")
+	events := f.open()
+	f.expect(events, "a")
+	lifts := make(chan func(), 2)
+	f.AfterWrite(func(*http.Request) bool {
+		time.Sleep(100 * time.Millisecond) // for the event to overtake the response, if it could
+		lifts <- f.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true})
+		return true
+	})
+	if err := f.tryCreate("a"); !apierrors.IsAlreadyExists(err) {
+		t.Errorf("a write that is refused: got %v, want AlreadyExists", err)
+	}
+	if err := f.tryCreate("b"); err == nil {
+		t.Error("got a response, want it lost")
+	}
+	f.expect(events, "silence")
+	(<-lifts)()
+	f.expect(events, "b")
+}
+
+func TestConnectionsStayWithTheirServer(t *testing.T) {
+	f := newFixture(t)
+	events := f.open()
+	if err := f.Route(&rest.Config{Host: "http://127.0.0.1:1"}); err != nil { // where nobody listens
+		t.Fatal(err)
+	}
+	f.create("a")
+	f.expect(events, "a")
+	f.CutConnections()
+	for range events { // until the client has noticed
+	}
+	if err := f.tryCreate("b"); !apierrors.IsInternalError(err) {
+		t.Errorf("over a new connection: got %v, want 502", err)
+	}
+	if got, want := f.Counts(), (faultproxy.Counts{Requests: 3, Connections: 2}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }
