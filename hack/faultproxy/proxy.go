@@ -29,9 +29,8 @@ import (
 
 // Proxy is a running proxy.
 type Proxy struct {
-	address     string // host and port
-	certificate tls.Certificate
-	ca          []byte
+	address string // host and port
+	identity
 
 	mu          sync.Mutex
 	server      *http.Server
@@ -76,16 +75,27 @@ func Start(config *rest.Config) (*Proxy, error) {
 	if err := p.Route(config); err != nil {
 		return nil, err
 	}
-	ca, key, err := cert.GenerateSelfSignedCertKey("127.0.0.1", nil, nil)
-	if err != nil {
-		return nil, err
-	}
-	p.ca = ca
-	if p.certificate, err = tls.X509KeyPair(ca, key); err != nil {
+	if p.identity, err = sharedIdentity(); err != nil {
 		return nil, err
 	}
 	return p, p.Up()
 }
+
+// identity is what a proxy presents to its clients, and what they need to trust it.
+type identity struct {
+	certificate tls.Certificate
+	ca          []byte
+}
+
+// sharedIdentity serves all proxies of a process: RSA keys are expensive, and a test may start hundreds of proxies.
+var sharedIdentity = sync.OnceValues(func() (identity, error) {
+	ca, key, err := cert.GenerateSelfSignedCertKey("127.0.0.1", nil, nil)
+	if err != nil {
+		return identity{}, err
+	}
+	certificate, err := tls.X509KeyPair(ca, key)
+	return identity{certificate, ca}, err
+})
 
 // Config is for clients of the proxy.
 func (p *Proxy) Config() *rest.Config {
