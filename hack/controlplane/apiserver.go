@@ -62,16 +62,21 @@ func (c *ControlPlane) startAPIServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.apiServer = c.newAPIServer(address.Port(), c.etcdURL)
+	return c.apiServer.start(ctx)
+}
+
+func (c *ControlPlane) newAPIServer(port, etcdURL string) *process {
 	ready := func(ctx context.Context) error {
-		_, err := c.request(ctx, http.MethodGet, c.admin.Host+"/readyz", nil)
+		_, err := c.request(ctx, http.MethodGet, "https://127.0.0.1:"+port+"/readyz", nil)
 		return err
 	}
 	args := []string{
-		"--etcd-servers=" + c.etcdURL,
+		"--etcd-servers=" + etcdURL,
 		"--service-cluster-ip-range=10.96.0.0/16", // room for more than the default's 254 Services
 		"--bind-address=127.0.0.1",
 		"--advertise-address=127.0.0.1", // otherwise it needs a default route
-		"--secure-port=" + address.Port(),
+		"--secure-port=" + port,
 		"--tls-cert-file=" + c.file("apiserver.crt"),
 		"--tls-private-key-file=" + c.file("apiserver.key"),
 		"--token-auth-file=" + c.file("tokens.csv"),
@@ -84,8 +89,7 @@ func (c *ControlPlane) startAPIServer(ctx context.Context) error {
 		// It refuses Pods until a controller has made their service account.
 		"--disable-admission-plugins=ServiceAccount",
 	}
-	c.apiServer = c.newProcess("kube-apiserver", ready, append(args, c.config.ExtraAPIServerArgs...)...)
-	return c.apiServer.start(ctx)
+	return c.newProcess("kube-apiserver", ready, append(args, c.config.ExtraAPIServerArgs...)...)
 }
 
 func (c *ControlPlane) file(name string) string { return filepath.Join(c.config.Dir, name) }

@@ -48,6 +48,7 @@ type ControlPlane struct {
 
 	processes       []*process // all of them, in the order of their start
 	etcd, apiServer *process
+	links           []*link // from each Peer to etcd
 }
 
 // Start starts a control plane and returns when it responds. It runs until Stop,
@@ -141,6 +142,9 @@ func (c *ControlPlane) makeDir() error {
 func (c *ControlPlane) Stop() {
 	for _, p := range c.processes {
 		p.stop()
+	}
+	for _, l := range c.links {
+		l.close()
 	}
 	_ = os.RemoveAll(c.config.Dir)
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -101,6 +102,32 @@ func TestRestore(t *testing.T) {
 	if err != nil || len(left.Items) != 1 || left.Items[0].Name != "kept" {
 		t.Errorf("got %v, %v, want what there was at the snapshot", left, err)
 	}
+}
+
+func TestPeer(t *testing.T) {
+	t.Parallel()
+	cp := controlplane.ForTest(t, controlplane.Config{})
+	peer, err := cp.AddPeer(t.Context())
+	must(t, err)
+	first, second := configMaps(cp.Config(), "default"), configMaps(peer.Config(), "default")
+	write(t, second, "before")
+
+	peer.CutEtcd()
+	write(t, first, "meanwhile")
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if got, err := second.List(ctx, metav1.ListOptions{}); err == nil {
+		t.Errorf("a consistent read without etcd: got %v, want an error", got)
+	}
+	if _, err := second.List(t.Context(), metav1.ListOptions{ResourceVersion: "0"}); err != nil {
+		t.Errorf("a read from the watch cache without etcd: got %v, want no error", err)
+	}
+
+	peer.HealEtcd()
+	poll.Eventually(t, "the peer to have etcd again", func() error {
+		_, err := second.Get(t.Context(), "meanwhile", metav1.GetOptions{})
+		return err
+	})
 }
 
 func TestStartTellsWhyAProcessEnded(t *testing.T) {

@@ -13,8 +13,9 @@
 //		namespace := cp.Namespace(t)
 //		...
 //
-// A test that breaks its control plane has one of its own, from ForTest. Other
-// programs call Start, and people run
+// A test that breaks its control plane has one of its own, from ForTest. It can
+// restore etcd from a Snapshot, or add a second API server with AddPeer and cut
+// that off from etcd. Other programs call Start, and people run
 //
 //	go run ./hack/controlplane/cmd/controlplane up
 //
