@@ -4,9 +4,9 @@ package system
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +22,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 )
 
+var faultsDuration = flag.Duration("faults", 12*time.Minute, "how long TestFaults runs; its outage ends after 6 minutes")
+
 // fault is something that goes wrong between the controller and the API server, from begin on.
 type fault struct {
 	name  string
@@ -31,10 +33,10 @@ type fault struct {
 
 var faults = []fault{
 	{"none", 5 * time.Second, func(*trial) {}},
-	{"the watch on WebApps goes silent", 95 * time.Second, func(r *trial) {
+	{"the watch on WebApps goes silent", 35 * time.Second, func(r *trial) {
 		r.proxy.Add(faultproxy.Rule{URL: "/webapps?", Open: true, Freeze: true})
 	}},
-	{"a connection is half dead: pings are answered, requests are not", 95 * time.Second, func(r *trial) {
+	{"a connection is half dead: pings are answered, requests are not", 35 * time.Second, func(r *trial) {
 		r.proxy.Add(faultproxy.Rule{URL: "/webapps?", Open: true, Freeze: true, Connection: true})
 	}},
 	{"all watches are silent, new ones too", 3 * time.Minute, func(r *trial) {
@@ -70,7 +72,7 @@ var faults = []fault{
 // and measures how long a change waits until the Deployment has it. It prints the table of docs/operate.md.
 // The passing of time is the subject, hence the sleeps and the upper bounds.
 func TestFaults(t *testing.T) {
-	var mu sync.Mutex
+	t.Parallel()
 	rows := make([]string, len(faults))
 	t.Cleanup(func() {
 		t.Log("\n| what is wrong | a change waits: median | at most | restarts |\n| --- | --- | --- | --- |\n" + strings.Join(rows, "\n"))
@@ -81,12 +83,8 @@ func TestFaults(t *testing.T) {
 		trial := func(t *testing.T) {
 			r := newTrial(t, strings.HasPrefix(injected.name, "etcd"))
 			r.measure(injected)
-			slices.Sort(r.waits)
-			most := r.waits[len(r.waits)-1]
-			mu.Lock()
-			defer mu.Unlock()
-			median := r.waits[len(r.waits)/2]
-			rows[n] = fmt.Sprintf("| %s | %.0f s | %.0f s | %d |", injected.name, median.Seconds(), most.Seconds(), r.restarts)
+			most := slices.Max(r.waits)
+			rows[n] = fmt.Sprintf("| %s | %.0f s | %.0f s | %d |", injected.name, median(r.waits).Seconds(), most.Seconds(), r.restarts)
 			if most > injected.most {
 				t.Errorf("%s: a change waited for %s, want at most %s", injected.name, most, injected.most)
 			}
@@ -118,18 +116,13 @@ func newTrial(t *testing.T, alone bool) *trial {
 	}
 	f := newFixture(t, control)
 	built(t, controllerProgram) // before anybody waits for it
-	r := &trial{fixture: f, changes: map[int]time.Time{}, kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
-	var err error
-	r.proxy, err = faultproxy.Start(f.control.Config())
-	r.must(err)
-	t.Cleanup(r.proxy.Close)
-	r.must(f.control.WriteKubeconfig(r.kubeconfig, r.proxy.Config()))
-	return r
+	proxy := f.startProxy(control.Config())
+	return &trial{fixture: f, proxy: proxy, kubeconfig: f.kubeconfigOf(proxy.Config()), changes: map[int]time.Time{}}
 }
 
-// measure runs the controller for 12 minutes, as a kubelet does, and the fault from the second minute on.
+// measure runs the controller as a kubelet does, and the fault from the second minute on.
 func (r *trial) measure(injected fault) {
-	ctx, cancel := context.WithTimeout(r.Context(), 12*time.Minute)
+	ctx, cancel := context.WithTimeout(r.Context(), *faultsDuration)
 	defer cancel()
 	r.createApp(func(s *v1alpha1.WebAppSpec) { s.Image = "web:0" })
 	var running sync.WaitGroup

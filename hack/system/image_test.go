@@ -31,7 +31,6 @@ import (
 // TestImage installs with "make deploy", and then does the kubelet's part: it pulls the image and runs it. It is long
 // because a release shares no build cache with the tests. .ci/run runs it all the same.
 func TestImage(t *testing.T) {
-	t.Parallel()
 	umoci, crun := tool(t, "umoci"), tool(t, "crun")
 	if exec.Command("unshare", "--mount", "--pid", "--fork", "true").Run() != nil {
 		t.Skip("needs the privilege to start a container: run as root")

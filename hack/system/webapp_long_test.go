@@ -17,7 +17,6 @@ import (
 )
 
 func TestManyGeneratedTemplates(t *testing.T) {
-	t.Parallel()
 	checkGeneratedTemplates(t, 150)
 }
 
