@@ -73,7 +73,7 @@ func withoutEmptyStructs(spec appsv1.DeploymentSpec) string {
 	return text
 }
 
-var seed = flag.Uint64("seed", 1, "seed of the generated pod templates")
+var seed = flag.Uint64("seed", 1, "seed of the tests with random input")
 
 func TestGeneratedTemplates(t *testing.T) {
 	t.Parallel()
