@@ -1,0 +1,161 @@
+//go:build long
+
+package system
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"regexp"
+	"sync"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/hack/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+var (
+	failovers = flag.Int("failovers", 20, "how many failovers TestFailover makes for each controller")
+	cutOff    = flag.Duration("cut-off", 45*time.Second, "for how long TestFailover cuts a standby off")
+)
+
+// replica is a running manager whose controller "webapp" makes a Deployment from a WebApp and its ConfigMap.
+type replica struct {
+	health, metrics string       // addresses
+	terminate       func() error // releases the Lease
+}
+
+// A standby whose cache has missed a change becomes the leader, and must not undo what its predecessor has rolled out.
+func TestFailover(t *testing.T) {
+	takeTurns(t)
+	control := sharedCluster(t)
+	built(t, controllerProgram) // before anybody waits for it
+	controllers := map[string]func(*fixture, *rest.Config) replica{"binary": binaryReplica, "without child": plainReplica}
+	var subtests sync.WaitGroup // all at once, whatever -parallel says
+	defer subtests.Wait()
+	for n := range *failovers {
+		behind, fault := []string{"webapps", "configmaps"}[n%2], []string{"cut off", "silent"}[n/2%2]
+		for name, start := range controllers {
+			subtests.Go(func() {
+				t.Run(fmt.Sprintf("%s/%s/%s/%d", name, fault, behind, n), func(t *testing.T) {
+					newFixture(t, control).failOver(start, fault, behind)
+				})
+			})
+			time.Sleep(time.Second) // or their starts would compete for the CPU
+		}
+	}
+}
+
+// failOver changes the object of one resource while the standby has a fault, and then ends the leader.
+func (f *fixture) failOver(start func(*fixture, *rest.Config) replica, fault, resource string) {
+	setConfig := func(value string) {
+		const configMap = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web, namespace: %s}, data: {key: %s}}"
+		f.must(f.control.Apply(f.Context(), fmt.Appendf(nil, configMap, f.ns, value)))
+	}
+	// The Deployment's generation counts the changes of its spec, so no rollback escapes it, however brief.
+	hasGeneration := func(want int64) func() error {
+		return func() error {
+			d, err := f.deployments().Get(f.Context(), "web", metav1.GetOptions{})
+			if err != nil {
+				return err
+			}
+			return equal(d.Generation, want)
+		}
+	}
+	setConfig("one")
+	f.createApp(func(s *v1alpha1.WebAppSpec) { s.ConfigRef = "web" })
+	leader := start(f, f.control.Config())
+	await(f, "the first rollout", hasGeneration(1))
+	proxy := f.startProxy(f.control.Config())
+	standby := start(f, proxy.Config())
+	await(f, "the standby", isReady(standby.health))
+
+	lift := func() {}
+	if fault == "silent" {
+		lift = proxy.Add(faultproxy.Rule{URL: "/" + resource + "?", Match: faultproxy.IsWatch, Freeze: true})
+	} else {
+		proxy.Close()
+		time.Sleep(*cutOff)
+	}
+	if resource == "webapps" {
+		f.patchApp(`{"image": "web:2"}`)
+	} else {
+		setConfig("two")
+	}
+	await(f, "the second rollout", hasGeneration(2))
+	f.must(leader.terminate())
+	if fault == "cut off" {
+		f.must(proxy.Up())
+	}
+
+	reconciled := regexp.MustCompile(`_count\{controller="webapp",result="success"\} [1-9]`)
+	took := await(f, "the new leader to reconcile", func() error {
+		return equal(reconciled.MatchString(get("http://"+standby.metrics+"/metrics")), true)
+	})
+	f.Logf("the new leader has reconciled after %s", seconds(took))
+	lift()
+	f.patchApp(`{"image": "web:3"}`)
+	took = await(f, "the new leader's rollout", f.deploymentHasImage("web", "web:3"))
+	f.Logf("the next change has waited for %s", seconds(took))
+	f.check("the Deployment's generation after three rollouts", hasGeneration(3)())
+}
+
+func binaryReplica(f *fixture, config *rest.Config) replica {
+	p := f.runBinary(f.kubeconfigOf(config))
+	return replica{p.health, p.metrics, p.terminate}
+}
+
+// plainReplica runs a controller that applies whatever its caches say, so that only the manager protects it.
+func plainReplica(f *fixture, config *rest.Config) replica {
+	o := f.managerOptions()
+	o.Config = config
+	m, err := manager.New(o)
+	f.must(err)
+	deployments := kubernetes.NewForConfigOrDie(m.Config).AppsV1().Deployments(f.ns)
+	m.Add("webapp", webapp.Resource, controller.Options{}, func(factory *informer.Factory, q *controller.Queue) controller.ReconcileFunc {
+		apps := informer.Namespaced[*v1alpha1.WebApp](factory, webapp.Resource, informer.Options{})
+		configs := informer.Namespaced[*corev1.ConfigMap](factory, configMaps, informer.Options{})
+		apps.AddEventHandler(q.EnqueueSelf())
+		configs.AddEventHandler(q.EnqueueSelf()) // it has the name of its WebApp
+		return func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+			app, err := apps.Get(key)
+			if err != nil {
+				return controller.Result{}, err
+			}
+			configMap, err := configs.Get(key)
+			if err != nil {
+				return controller.Result{}, err
+			}
+			deployment := fmt.Appendf(nil, plainDeployment, app.Spec.Image, configMap.Data["key"])
+			_, err = deployments.Patch(ctx, key.Name, types.ApplyPatchType, deployment, metav1.PatchOptions{FieldManager: "plain"})
+			return controller.Result{}, err
+		}
+	})
+
+	ctx, cancel := context.WithCancel(f.Context())
+	result := make(chan error, 1)
+	go func() { result <- m.Run(ctx) }()
+	terminate := sync.OnceValue(func() error { cancel(); return <-result })
+	f.Cleanup(func() { f.check("the manager's result", terminate()) })
+	return replica{o.HealthAddress, o.MetricsAddress, terminate}
+}
+
+const plainDeployment = `
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: %q, args: [%q]}]}}`
