@@ -1,0 +1,158 @@
+//go:build long
+
+package system
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/steadwatch/steadwatch/hack/faultproxy"
+)
+
+var soakDuration = flag.Duration("soak", 10*time.Minute, "for how long TestSoak makes changes and faults")
+
+const (
+	soakRounds = 3 // the first is for warming up
+	// soakRest follows each round. It lets the processes replace their silent watches and get out of any backoff.
+	soakRest = 45 * time.Second
+
+	// How much a process may grow before that counts as a leak.
+	goroutineNoise = 5
+	heapNoise      = 512 << 10
+)
+
+// soakReplica is a process of TestSoak.
+type soakReplica struct {
+	*process
+	role             string
+	proxy            *faultproxy.Proxy
+	random           *rand.Rand
+	faults           int
+	goroutines, heap []int // at rest, after each round
+}
+
+// TestSoak runs a leader and a standby, each with random faults, while WebApps come, change and go. No change may be lost,
+// and neither process may exit or grow. They are measured at rest: under faults, connections and retries would hide a leak.
+func TestSoak(t *testing.T) {
+	t.Parallel()
+	t.Logf("-seed=%d", *seed)
+	f := newFixture(t, sharedCluster(t))
+	replicas := []*soakReplica{{role: "leader"}, {role: "standby"}}
+	for n, r := range replicas {
+		r.proxy, r.random = f.startProxy(f.control.Config()), rand.New(rand.NewPCG(*seed, uint64(n)))
+		r.process = f.runBinary(f.kubeconfigOf(r.proxy.Config()))
+		f.waitForNewLeader("")
+		await(t, "the "+r.role, isReady(r.health))
+	}
+
+	for round := range soakRounds {
+		waits := f.soakRound(round, replicas)
+		if t.Failed() {
+			return
+		}
+		t.Logf("round %d: %d changes waited: median %s, at most %s", round, len(waits), seconds(median(waits)), seconds(slices.Max(waits)))
+		time.Sleep(soakRest)
+		for _, r := range replicas {
+			r.goroutines = append(r.goroutines, f.readProfile(r.process, "goroutine?debug=1", `goroutine profile: total (\d+)`))
+			r.heap = append(r.heap, f.readProfile(r.process, "heap?debug=1&gc=1", `# HeapAlloc = (\d+)`))
+		}
+	}
+
+	for _, r := range replicas {
+		t.Logf("the %s had %d faults, and after each round %v goroutines and %v bytes of heap", r.role, r.faults, r.goroutines, r.heap)
+		if growth := r.goroutines[soakRounds-1] - r.goroutines[0]; growth > goroutineNoise {
+			t.Errorf("the %s: got %d more goroutines than after the first round, want at most %d", r.role, growth, goroutineNoise)
+		}
+		if growth := r.heap[soakRounds-1] - r.heap[0]; growth > heapNoise {
+			t.Errorf("the %s: got %d more bytes of heap than after the first round, want at most %d", r.role, growth, heapNoise)
+		}
+	}
+}
+
+// soakRound injects faults while five users are at work, and returns how long each of their changes waited.
+func (f *fixture) soakRound(round int, replicas []*soakReplica) []time.Duration {
+	ctx, cancel := context.WithTimeout(f.Context(), *soakDuration/soakRounds)
+	defer cancel()
+	var running sync.WaitGroup
+	for _, r := range replicas {
+		running.Go(func() { r.faults += injectFaults(ctx, r.proxy, r.random, 15*time.Second) })
+	}
+	waits := make([][]time.Duration, 5)
+	for user := range waits {
+		running.Go(func() {
+			f.Run(fmt.Sprintf("round %d/user %d", round, user), func(t *testing.T) {
+				own := newFixture(t, f.control)
+				own.useNamespace(f.ns)
+				for n := 0; ctx.Err() == nil; n++ {
+					// Each WebApp has a new name, so that whatever is kept for a key adds up.
+					waits[user] = append(waits[user], own.liveAndDie(fmt.Sprintf("web-%d-%d-%d", round, user, n))...)
+				}
+			})
+		})
+	}
+	running.Wait()
+	return slices.Concat(waits...)
+}
+
+// liveAndDie takes a WebApp from its creation to its deletion, and returns how long each change waited for the controller.
+// It makes one change at a time, so that none can make up for a lost one.
+func (f *fixture) liveAndDie(name string) (waits []time.Duration) {
+	ctx := f.Context()
+	expect := func(what string, check func() error) {
+		waits = append(waits, await(f, name+" to have "+what, check))
+		time.Sleep(time.Second)
+	}
+	for _, image := range []string{"web:1", "web:2"} {
+		const app = "{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, metadata: {name: %s}, spec: {image: %q, drainTimeout: 1s}}"
+		patch := fmt.Appendf(nil, app, name, image)
+		applied, err := f.apps.Patch(ctx, name, types.ApplyPatchType, patch, metav1.PatchOptions{FieldManager: "test"})
+		f.must(err)
+		expect("a Deployment and a status for "+image, func() error {
+			if err := f.deploymentHasImage(name, image)(); err != nil {
+				return err
+			}
+			current, err := f.apps.Get(ctx, name, metav1.GetOptions{})
+			f.must(err)
+			return equal(current.Status.ObservedGeneration, applied.Generation)
+		})
+	}
+	f.must(f.deployments().Delete(ctx, name, metav1.DeleteOptions{}))
+	expect("its Deployment again", f.deploymentHasImage(name, "web:2"))
+	f.must(f.apps.Delete(ctx, name, metav1.DeleteOptions{}))
+	expect("gone", func() error { return notFound(f.apps.Get(ctx, name, metav1.GetOptions{})) })
+
+	// No garbage collector runs. The controller may have deleted these already.
+	_ = f.deployments().Delete(ctx, name, metav1.DeleteOptions{})
+	_ = f.services().Delete(ctx, name, metav1.DeleteOptions{})
+	return waits
+}
+
+// readProfile returns a number from a pprof profile of a process. It takes the median of five samples, because a watch may
+// be just ending, and because a sync.Pool outlasts one garbage collection.
+func (f *fixture) readProfile(p *process, profile, pattern string) int {
+	f.Helper()
+	var samples []int
+	for range 5 {
+		text := get("http://" + p.debug + "/debug/pprof/" + profile)
+		match := regexp.MustCompile(pattern).FindStringSubmatch(text)
+		if match == nil {
+			f.Fatalf("got %.200q, want the profile %s of a process that is still running", text, profile)
+		}
+		number, err := strconv.Atoi(match[1])
+		f.must(err)
+		samples = append(samples, number)
+		time.Sleep(200 * time.Millisecond)
+	}
+	return median(samples)
+}
