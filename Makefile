@@ -30,7 +30,7 @@ test-race: ## the same with the race detector, which compiles everything again a
 LONG_TESTS = $(shell git grep -l '^//go:build long' | xargs sed -n 's/^func \(Test[A-Za-z]*\).*/\1/p' | paste -sd '|' -)
 
 .PHONY: test-long
-test-long: ## the tests that take minutes: every fault, shards, Helm, a gateway, the image, a reproducible release
+test-long: ## the tests that take minutes: faults, failovers, a soak, shards, Helm, a gateway, the image, a reproducible release
 	hack/test.sh -race -tags long -timeout 90m -run '^($(LONG_TESTS))$$' $(ARGS)
 
 .PHONY: compare
