@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 	gatewayclient "sigs.k8s.io/gateway-api/pkg/client/clientset/versioned/typed/apis/v1"
@@ -40,6 +41,12 @@ type controllers struct {
 // existing objects.
 func (f *fixture) startControllers() {
 	f.Helper()
+	f.startControllersWith(f.control.Config())
+}
+
+// startControllersWith is startControllers for another way to the API server, such as a proxy. Events bypass it.
+func (f *fixture) startControllersWith(server *rest.Config) {
+	f.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &controllers{cancel: cancel}
 	f.controllers = c
@@ -47,7 +54,8 @@ func (f *fixture) startControllers() {
 	events := record.NewBroadcaster(record.WithContext(ctx))
 	events.StartRecordingToSink(&coreclient.EventSinkImpl{Interface: f.kube.CoreV1().Events("")})
 	recorder := events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "steadwatch"})
-	logged := f.intercepted(f.logRequest)
+	logged := rest.CopyConfig(server)
+	logged.Wrap(interceptor(f.logRequest).wrap)
 	logged.Wrap(controller.RecordWrites)
 	factory := informer.NewFactory(logged, f.ns)
 	config := factory.ClientConfig()
