@@ -56,7 +56,7 @@ var faults = []fault{
 		}
 		r.over()
 	}},
-	{"etcd is restored from a backup, and the API server restarted", 3 * time.Minute, func(r *trial) {
+	{"etcd is restored from a backup, and the API server restarted", 35 * time.Second, func(r *trial) {
 		backup, err := r.control.Snapshot(r.Context())
 		r.must(err)
 		time.Sleep(time.Minute) // of changes that will be lost

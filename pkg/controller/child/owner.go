@@ -28,21 +28,22 @@ const generationAnnotation = "steadwatch.tejo.dev/owner-generation"
 // was read. Reconcile should return it at once and write nothing else. The retry reads the owner again.
 var ErrOwnerStale = errors.New("the cached owner is stale")
 
-// CheckOwner returns ErrOwnerStale if a write to child on behalf of owner would undo newer work: if child was applied
-// for a later generation of owner, or if the two are in different shards and the API server shows that owner has changed.
-// Only the latter takes a request. Apply and Prune call it. Call it before you write to a child by other means.
+// CheckOwner returns ErrOwnerStale if a write to child on behalf of owner would undo newer work. It asks the API server
+// if child was applied for a later generation of owner, or if the two are in different shards, and otherwise sends no
+// request. Apply and Prune call it. Call it before you write to a child by other means.
 func (s *Set[T]) CheckOwner(ctx context.Context, owner metav1.Object, child T) error {
-	// Both the old and the new shard of a move see this, and only the API server knows which one this process is.
-	if shardOf(child) != shardOf(owner) {
-		if err := s.confirmOwner(ctx, owner); err != nil {
-			return err
-		}
+	applied := s.appliedGeneration(owner, child)
+	if applied <= owner.GetGeneration() && shardOf(child) == shardOf(owner) {
+		return nil
 	}
-	if applied := s.appliedGeneration(owner, child); applied > owner.GetGeneration() {
+	// Neither proves that owner is stale. The new shard of a move sees the same labels as the old one, and after a restore
+	// of etcd a child can have been applied for a generation that is lost.
+	confirmed, err := s.confirmOwner(ctx, owner)
+	if err == nil && !confirmed && applied > owner.GetGeneration() {
 		return fmt.Errorf("%w: it has generation %d, and %v %s was applied for generation %d",
 			ErrOwnerStale, owner.GetGeneration(), s.cached, child.GetName(), applied)
 	}
-	return nil
+	return err
 }
 
 // recordGeneration sets the generationAnnotation, unless the owner has no generation.
@@ -68,22 +69,22 @@ func (s *Set[T]) appliedGeneration(owner metav1.Object, child T) int64 {
 }
 
 // confirmOwner reads the owner from the API server, which also updates its listers, and returns ErrOwnerStale if it has
-// changed in a way that matters to its children.
-func (s *Set[T]) confirmOwner(ctx context.Context, owner metav1.Object) error {
+// changed in a way that matters to its children. It returns false without an error if no informer has the owner.
+func (s *Set[T]) confirmOwner(ctx context.Context, owner metav1.Object) (confirmed bool, _ error) {
 	live, err := s.cached.Factory().Refresh(ctx, owner)
 	switch {
 	case apierrors.IsNotFound(err):
-		return fmt.Errorf("%w: it is gone, or no longer selected by this process", ErrOwnerStale)
+		return false, fmt.Errorf("%w: it is gone, or no longer selected by this process", ErrOwnerStale)
 	case err != nil:
-		return fmt.Errorf("confirm %s %s: %w", s.ownerKind.Kind, owner.GetName(), err)
+		return false, fmt.Errorf("confirm %s %s: %w", s.ownerKind.Kind, owner.GetName(), err)
 	case live.GetDeletionTimestamp() != nil && owner.GetDeletionTimestamp() == nil:
-		return fmt.Errorf("%w: it is being deleted", ErrOwnerStale)
+		return false, fmt.Errorf("%w: it is being deleted", ErrOwnerStale)
 	case shardOf(live) != shardOf(owner):
-		return fmt.Errorf("%w: it has moved to another shard", ErrOwnerStale)
+		return false, fmt.Errorf("%w: it has moved to another shard", ErrOwnerStale)
 	case live.GetGeneration() > owner.GetGeneration():
-		return fmt.Errorf("%w: it has generation %d instead of %d", ErrOwnerStale, owner.GetGeneration(), live.GetGeneration())
+		return false, fmt.Errorf("%w: it has generation %d instead of %d", ErrOwnerStale, owner.GetGeneration(), live.GetGeneration())
 	}
-	return nil
+	return live != owner, nil
 }
 
 // create calls send, which creates a child. If a child that this Set has recently created for owner has been deleted,
@@ -93,7 +94,7 @@ func (s *Set[T]) create(ctx context.Context, owner metav1.Object, send func() (T
 		return none, ErrOwnerDeleted
 	}
 	if slices.ContainsFunc(s.created.list(owner.GetUID()), s.isDeleted) {
-		if err := s.confirmOwner(ctx, owner); err != nil {
+		if _, err := s.confirmOwner(ctx, owner); err != nil {
 			return none, err
 		}
 		s.created.forget(owner.GetUID())
