@@ -93,3 +93,26 @@ func TestOwnerIsConfirmedBeforeAChildIsCreatedAgain(t *testing.T) {
 		})
 	}
 }
+
+// After a restore of etcd, a reconcile may still apply the owner from before it.
+func TestChildOfALostGenerationDoesNotBlockItsOwner(t *testing.T) {
+	f, ctx := newFixture(t, secrets), t.Context()
+	factory := informer.NewFactory(plane.ForTest(t).Config(), f.owner.Namespace)
+	informer.Namespaced[*corev1.ServiceAccount](factory, corev1.SchemeGroupVersion.WithResource("serviceaccounts"), informer.Options{})
+	cached := informer.Namespaced[*corev1.Secret](factory, secrets, informer.Options{})
+	set := child.NewSet(ownerKind, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
+	startInformers(t, factory)
+
+	lost := f.owner.DeepCopy()
+	lost.Generation = 5
+	for _, step := range []struct {
+		owner metav1.Object
+		value string
+	}{{lost, "lost"}, {f.owner, "restored"}} {
+		desired := corev1ac.Secret("a", f.owner.Namespace).WithLabels(map[string]string{"from": step.value})
+		applied, err := set.Apply(ctx, step.owner, desired)
+		if err != nil || applied.Labels["from"] != step.value {
+			t.Fatalf("got %v and the error %v, want the child of the %s owner", applied, err, step.value)
+		}
+	}
+}
