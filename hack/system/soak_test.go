@@ -27,7 +27,8 @@ const (
 	// soakRest follows each round. It lets the processes replace their silent watches and get out of any backoff.
 	soakRest = 45 * time.Second
 
-	// How much a process may grow before that counts as a leak.
+	// How much a process may grow before that counts as a leak. Bounded caches, such as the owners that a child.Set
+	// remembers, are still filling.
 	goroutineNoise = 5
 	heapNoise      = 512 << 10
 )
@@ -65,7 +66,8 @@ func TestSoak(t *testing.T) {
 		time.Sleep(soakRest)
 		for _, r := range replicas {
 			r.goroutines = append(r.goroutines, f.readProfile(r.process, "goroutine?debug=1", `goroutine profile: total (\d+)`))
-			r.heap = append(r.heap, f.readProfile(r.process, "heap?debug=1&gc=1", `# HeapAlloc = (\d+)`))
+			heapAfterGC := func() int { return f.readProfile(r.process, "heap?debug=1&gc=1", `# HeapAlloc = (\d+)`) }
+			r.heap = append(r.heap, min(heapAfterGC(), heapAfterGC(), heapAfterGC())) // a sync.Pool survives one collection
 		}
 	}
 
