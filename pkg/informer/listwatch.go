@@ -53,7 +53,7 @@ func (l *listWatch) ListWithContext(ctx context.Context, _ metav1.ListOptions) (
 		if err == nil || ctx.Err() != nil {
 			return list, err
 		}
-		// A confirmation needs a list that begins now.
+		// The tracker has canceled the list, because a confirmation needs one that begins now.
 	}
 }
 
