@@ -1,9 +1,15 @@
 package controller
 
 import (
+	"context"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/tools/cache"
@@ -19,68 +25,207 @@ func newQueue(t testing.TB, o Options) *Queue {
 	return q
 }
 
-// drain empties q and returns the names of its keys in the order in which they were served.
-func drain(q *Queue) (names []string) {
+// serve empties q with one worker that takes the same time for each key, and returns the names in the order of service.
+func serve(q *Queue, takes time.Duration) (names []string) {
 	for q.Len() > 0 {
 		k, _ := q.Get()
 		names = append(names, k.Name)
+		time.Sleep(takes)
 		q.Done(k)
 	}
 	return names
 }
 
-func TestOrderFollowsSharesAndNamespacesTakeTurns(t *testing.T) {
-	q := newQueue(t, Options{Shares: map[Priority]int{High: 4}})
-	for n := range 6 {
-		q.AddWithPriority(key("big", fmt.Sprint("low", n)), Low)
-		q.AddWithPriority(key("big", fmt.Sprint("high", n)), High)
-	}
-	q.AddWithPriority(key("small", "other-namespace"), High)
-	q.AddWithPriority(key("big", "low5"), High)
+// drain is serve with keys that take no time.
+func drain(q *Queue) (names []string) { return serve(q, 0) }
 
-	want := []string{
-		"high0", "other-namespace", "low0",
-		"high1", "high2", "high3", "high4", "low1",
-		"high5", "low5", // which has moved to High
-		"low2", "low3", "low4",
-	}
-	if diff := cmp.Diff(want, drain(q)); diff != "" {
-		t.Errorf("order of keys (-want +got):\n%s", diff)
+func TestOrderOfKeysThatTakeEqualTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, Options{Shares: map[Priority]int{High: 9, Low: 2}})
+		for n := range 6 {
+			q.AddWithPriority(key("big", fmt.Sprint("low", n)), Low)
+			q.AddWithPriority(key("big", fmt.Sprint("high", n)), High)
+		}
+		q.AddWithPriority(key("small", "other-namespace"), High)
+		q.AddWithPriority(key("big", "low5"), High)
+
+		want := []string{
+			"high0", "low0",
+			"other-namespace", "high1", "high2", "high3", "low1",
+			"high4", "high5", "low5", // which has moved to High
+			"low2", "low3", "low4",
+		}
+		if diff := cmp.Diff(want, serve(q, time.Second)); diff != "" {
+			t.Errorf("order of keys (-want +got):\n%s", diff)
+		}
+	})
+}
+
+func TestKeysThatTakeNoTimeAreServedByShares(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, Options{Shares: map[Priority]int{High: 5}}) // the defaults are Normal: 4, Low: 1
+		for n := range 100 {
+			for _, priority := range []Priority{Low, Normal, High} {
+				q.AddWithPriority(key(fmt.Sprint(n), priority.String()), priority)
+			}
+		}
+
+		served := map[string]int{}
+		for _, name := range drain(q)[:100] {
+			served[name]++
+		}
+
+		want := map[string]int{"High": 50, "Normal": 40, "Low": 10}
+		if diff := cmp.Diff(want, served); diff != "" {
+			t.Errorf("the first 100 keys by priority (-want +got):\n%s", diff)
+		}
+	})
+}
+
+func TestPriorityOutOfRangeCountsAsTheNearest(t *testing.T) {
+	for added, want := range map[Priority]Priority{High + 1: High, 1 << 30: High, Low - 1: Low} {
+		t.Run(added.String(), func(t *testing.T) {
+			q := newQueue(t, Options{Shares: map[Priority]int{added: 3}})
+
+			q.AddWithPriority(key("a", "web"), added)
+			q.ProcessNextItem(t.Context(), returning(nil))
+			q.Add(key("a", "web"))
+
+			if got := q.Recent()[0].Priority; got != want {
+				t.Errorf("the key was served as %v, want %v", got, want)
+			}
+			if got := q.Len(); got != 1 {
+				t.Errorf("got %d keys after the next Add, want 1", got)
+			}
+		})
 	}
 }
 
-func TestKeysThatMovedToAHigherPriorityUseNoTurnOfTheLowerOne(t *testing.T) {
-	q := newQueue(t, Options{})
-	for _, name := range []string{"0", "1", "2", "3", "stays-low"} {
-		q.AddWithPriority(key("a", name), Low)
+func TestRequeuesHaveNormalPriorityForAMinuteAfterAChange(t *testing.T) {
+	tests := []struct {
+		name  string
+		added Priority
+		want  []Priority
+	}{
+		{"an edit", High, []Priority{High, Normal, Normal, Low, Low}},
+		{"the initial list", Low, []Priority{Low, Low, Low, Low, Low}},
 	}
-	for n := range 8 {
-		q.AddWithPriority(key("a", strconv.Itoa(n)), Normal)
-	}
+	for _, test := range tests {
+		for _, err := range []error{nil, errDown} {
+			t.Run(fmt.Sprintf("%s, error %v", test.name, err), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					const delay = 25 * time.Second
+					limiter := workqueue.NewTypedItemExponentialFailureRateLimiter[cache.ObjectName](delay, delay)
+					q := NewQueue("test", Options{RateLimiter: limiter})
+					q.AddWithPriority(key("a", "web"), test.added)
+					run(t, q, func(context.Context, cache.ObjectName) (Result, error) { return Result{RequeueAfter: delay}, err })
 
-	want := []string{"0", "1", "stays-low", "2", "3", "4", "5", "6", "7"}
-	if diff := cmp.Diff(want, drain(q)); diff != "" {
-		t.Errorf("order of keys (-want +got):\n%s", diff)
-	}
-}
+					advance(4 * delay)
 
-func TestPrioritiesAreServedInProportionToTheirShares(t *testing.T) {
-	q := newQueue(t, Options{Shares: map[Priority]int{High: 5}}) // the defaults are Normal: 4, Low: 1
-	for n := range 100 {
-		for _, priority := range []Priority{Low, Normal, High} {
-			q.AddWithPriority(key(priority.String(), strconv.Itoa(n)), priority)
+					var got []Priority
+					for _, o := range q.Recent() {
+						got = append(got, o.Priority)
+					}
+					if diff := cmp.Diff(test.want, got); diff != "" {
+						t.Errorf("priorities of reconciles %s apart (-want +got):\n%s", delay, diff)
+					}
+				})
+			})
 		}
 	}
+}
 
-	served := map[string]int{}
-	for range 100 {
-		k, _ := q.Get()
-		served[k.Namespace]++
+// The wait in Low must not appear in the metrics of High.
+func TestQueueDurationCountsFromTheLastPriority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, Options{})
+		q.AddWithPriority(key("a", "web"), Low)
+		time.Sleep(time.Hour)
+		q.AddWithPriority(key("a", "web"), High)
+		time.Sleep(time.Second)
+		q.AddWithPriority(key("a", "web"), High)
+		time.Sleep(time.Second)
+
+		q.ProcessNextItem(t.Context(), returning(nil))
+
+		if got := q.Recent()[0].QueueDuration; got != 2*time.Second {
+			t.Errorf("got a QueueDuration of %s, want 2s", got)
+		}
+	})
+}
+
+// With one priority and one namespace, every call has the same effect as on client-go's queue. Otherwise only the order
+// may differ.
+func TestRandomCallsHaveTheSameEffectAsInClientGo(t *testing.T) {
+	for n := range uint64(200) {
+		synctest.Test(t, func(t *testing.T) {
+			random, isFIFO := rand.New(rand.NewPCG(*seed+n, 0)), n%2 == 0
+			ours, peer := newQueue(t, Options{}), workqueue.NewTypedDelayingQueue[cache.ObjectName]()
+			defer peer.ShutDown()
+			var processing []cache.ObjectName
+			for step := range 300 {
+				k, priority := key("a", strconv.Itoa(random.IntN(8))), Low
+				if !isFIFO {
+					k.Namespace, priority = strconv.Itoa(random.IntN(3)), Priority(random.IntN(5)-1)
+				}
+				switch random.IntN(6) {
+				case 0, 1:
+					ours.AddWithPriority(k, priority)
+					peer.Add(k)
+				case 2:
+					delay := time.Duration(random.Int64N(int64(20*time.Second))) - time.Second
+					ours.AddAfter(k, delay)
+					peer.AddAfter(k, delay)
+				case 3:
+					time.Sleep(time.Duration(random.Int64N(int64(10 * time.Second))))
+				case 4:
+					got, want := getAll(ours), getAll(peer)
+					if !isFIFO {
+						slices.SortFunc(got, compareKeys)
+						slices.SortFunc(want, compareKeys)
+					}
+					if !slices.Equal(got, want) {
+						t.Fatalf("seed %d, step %d: Get returns %v, want %v", *seed+n, step, got, want)
+					}
+					processing = append(processing, got...)
+				case 5:
+					finished := random.IntN(len(processing) + 1)
+					for _, k := range processing[:finished] {
+						ours.Done(k)
+						peer.Done(k)
+					}
+					processing = processing[finished:]
+				}
+				synctest.Wait()
+				if got, want := ours.Len(), peer.Len(); got != want {
+					t.Fatalf("seed %d, step %d: got %d queued keys, want %d", *seed+n, step, got, want)
+				}
+			}
+		})
 	}
+}
 
-	want := map[string]int{"High": 50, "Normal": 40, "Low": 10}
-	if diff := cmp.Diff(want, served); diff != "" {
-		t.Errorf("the first 100 keys by priority (-want +got):\n%s", diff)
+func getAll(q workqueue.TypedInterface[cache.ObjectName]) (keys []cache.ObjectName) {
+	for q.Len() > 0 {
+		k, _ := q.Get()
+		keys = append(keys, k)
+	}
+	return keys
+}
+
+func compareKeys(a, b cache.ObjectName) int { return strings.Compare(a.String(), b.String()) }
+
+func TestDoneWithoutGetLosesNoKey(t *testing.T) {
+	q := newQueue(t, Options{})
+	q.Done(key("a", "unknown"))
+	q.Add(key("a", "queued"))
+	q.Done(key("a", "queued"))
+
+	if diff := cmp.Diff([]string{"queued"}, drain(q)); diff != "" {
+		t.Errorf("keys (-want +got):\n%s", diff)
+	}
+	if got := q.Entries(); len(got) != 0 {
+		t.Errorf("got the entries %v, want none", got)
 	}
 }
 
@@ -101,7 +246,8 @@ func TestReconciledKeysLeaveNoStateBehind(t *testing.T) {
 			got = append(got, last.Key.Name+" "+last.Priority.String())
 		}
 
-		want := []string{"edited High", "child-changed Normal", "listed Low"}
+		slices.Sort(got)
+		want := []string{"child-changed Normal", "edited High", "listed Low"}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("reconciles of the %s round (-want +got):\n%s", round, diff)
 		}
@@ -129,30 +275,29 @@ func TestOwnWorkerLoopLeavesNoEntries(t *testing.T) {
 	}
 }
 
+// BenchmarkQueue measures Add, Get and Done for one of 20,000 queued keys.
 func BenchmarkQueue(b *testing.B) {
-	keys := make([]cache.ObjectName, 10_000)
-	for n := range keys {
-		keys[n] = key(fmt.Sprint("ns-", n%100), fmt.Sprint("name-", n))
-	}
-	queues := []struct {
-		name  string
-		queue workqueue.TypedInterface[cache.ObjectName]
-	}{
-		{"ours", NewQueue("", Options{})},
-		{"client-go", workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]())},
-	}
-	for _, q := range queues {
-		b.Cleanup(q.queue.ShutDown)
-		b.Run(q.name, func(b *testing.B) {
-			for n := 0; n < b.N; n += len(keys) {
-				for _, k := range keys {
-					q.queue.Add(k)
+	for _, namespaces := range []int{1, 100, 10_000} {
+		keys := make([]cache.ObjectName, 20_000)
+		for n := range keys {
+			keys[n] = key(fmt.Sprint("ns-", n%namespaces), fmt.Sprint("name-", n))
+		}
+		measure := func(name string, q workqueue.TypedInterface[cache.ObjectName]) {
+			defer q.ShutDown()
+			b.Run(fmt.Sprintf("namespaces=%d/%s", namespaces, name), func(b *testing.B) {
+				for b.Loop() {
+					for _, k := range keys {
+						q.Add(k)
+					}
+					for range keys {
+						k, _ := q.Get()
+						q.Done(k)
+					}
 				}
-				for range keys {
-					k, _ := q.queue.Get()
-					q.queue.Done(k)
-				}
-			}
-		})
+				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(keys)), "ns/key")
+			})
+		}
+		measure("ours", NewQueue("", Options{}))
+		measure("client-go", workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]()))
 	}
 }

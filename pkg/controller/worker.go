@@ -6,20 +6,18 @@ import (
 	"fmt"
 	"regexp"
 	"runtime/debug"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 )
 
 // ReconcileFunc makes the cluster match the object that key names. It is also called after that object is deleted. It
 // runs concurrently for different keys, never for the same key. An error requeues the key with backoff, unless it is
-// a TerminalError.
+// a TerminalError. RetryAfter lengthens the backoff.
 type ReconcileFunc func(ctx context.Context, key cache.ObjectName) (Result, error)
 
 // Result is what a successful reconcile returns. It is ignored if there is an error.
@@ -39,6 +37,9 @@ type Outcome struct {
 	Result    ResultType
 	Reason    string   // the error, or Result.Reason
 	Writes    []string // the first 20, such as "PATCH deployments/web 200"; see RecordWrites
+
+	QueueDuration time.Duration // how long the key had waited for a worker with that Priority
+	RetryAfter    time.Duration // the delay that the error asks for, or 0; see the function RetryAfter
 
 	ConsecutiveFailures int       // including this reconcile; 0 if it succeeded
 	FailingSince        time.Time // the StartTime of the first of them
@@ -66,36 +67,6 @@ const (
 	ResultTimeout      ResultType = "timeout"
 	ResultPanic        ResultType = "panic"
 )
-
-// TerminalError marks an error that no retry can fix, such as an invalid spec. The key counts as failing, but only
-// the next event enqueues it. TerminalError(nil) is nil.
-func TerminalError(err error) error {
-	if err == nil {
-		return nil
-	}
-	return terminalError{err}
-}
-
-type terminalError struct{ error }
-
-func (e terminalError) Unwrap() error { return e.error }
-
-// IsTerminal reports whether err is or wraps a TerminalError. Joined errors are terminal only if all of them are,
-// because one of them, such as a failed status update, may need a retry.
-func IsTerminal(err error) bool {
-	return allJoined(err, func(err error) bool { return errors.As(err, new(terminalError)) })
-}
-
-// allJoined reports whether every error that was joined into err matches.
-func allJoined(err error, matches func(error) bool) bool {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		return !slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return !allJoined(err, matches) })
-	}
-	if inner := errors.Unwrap(err); inner != nil && matches(inner) {
-		return allJoined(inner, matches)
-	}
-	return matches(err)
-}
 
 // gracePeriod is how long a worker waits for a reconcile that has passed its deadline.
 const gracePeriod = 30 * time.Second
@@ -140,6 +111,7 @@ func (q *Queue) ProcessNextItem(ctx context.Context, reconcile ReconcileFunc) bo
 	case <-done:
 	case <-time.After(q.Options.ReconcileTimeout + gracePeriod):
 		logger.Error(context.DeadlineExceeded, "Reconcile ignores its deadline, continuing with other objects")
+		q.tracker.abandon(key)
 	}
 	return true
 }
@@ -157,13 +129,14 @@ func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile Rec
 	o := Outcome{Key: key, StartTime: start, Duration: time.Since(start), Writes: writes.list()}
 	o.Result, o.Reason = resultType, result.Reason
 	if o.failed() {
+		o.RetryAfter = result.RequeueAfter
 		o.Reason = fmt.Sprintf("%.*s", maxErrorLength, o.Reason)
 		printable := errors.New(controlCharacters.ReplaceAllStringFunc(o.Reason, strconv.Quote))
 		klog.FromContext(ctx).Error(printable, "Reconcile failed", "result", o.Result, "duration", o.Duration)
 	} else {
 		klog.FromContext(ctx).V(4).Info("Reconciled", "result", o.Result, "duration", o.Duration, "reason", o.Reason)
 	}
-	q.priorities.record(&o)
+	q.tracker.record(&o)
 	if q.Options.OnReconcile != nil {
 		q.Options.OnReconcile(o)
 	}
@@ -175,12 +148,12 @@ func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile Rec
 		q.Forget(key)
 		q.AddAfter(key, result.RequeueAfter)
 	default:
-		q.AddRateLimited(key)
+		q.AddAfter(key, max(q.Options.RateLimiter.When(key), o.RetryAfter))
 	}
 }
 
-// call calls reconcile with a deadline. After a failure, the Reason is the error's text. The error itself does not
-// leave this function, because its methods can panic too, as those of a nil pointer do.
+// call calls reconcile with a deadline. After a failure, the Result has the error's text and the delay that it asks for.
+// The error itself does not leave this function, because its methods can panic too, as those of a nil pointer do.
 func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) (t ResultType, result Result) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), q.Options.ReconcileTimeout)
 	defer cancel()
@@ -196,19 +169,7 @@ func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile Reconc
 	case err == nil:
 		return ResultSuccess, result
 	case ctx.Err() != nil:
-		return ResultTimeout, Result{Reason: "reconcile timed out: " + err.Error()}
+		return ResultTimeout, Result{Reason: "reconcile timed out: " + err.Error(), RequeueAfter: retryDelay(err)}
 	}
-	return classify(err), Result{Reason: err.Error()}
-}
-
-func classify(err error) ResultType {
-	switch {
-	case IsTerminal(err):
-		return ResultTerminal
-	case apierrors.IsConflict(err):
-		return ResultConflict
-	case allJoined(err, func(err error) bool { return apierrors.IsInvalid(err) || apierrors.IsAlreadyExists(err) }):
-		return ResultBlocked
-	}
-	return ResultError
+	return classify(err), Result{Reason: err.Error(), RequeueAfter: retryDelay(err)}
 }

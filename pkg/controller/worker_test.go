@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"strings"
 	"sync"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/textlogger"
@@ -94,64 +92,6 @@ func TestNilPointerErrorCountsAsPanic(t *testing.T) {
 
 	if got := q.Recent()[0]; got.Result != ResultPanic || got.ConsecutiveFailures != 1 {
 		t.Errorf("got result %s and %d failures, want %s and 1", got.Result, got.ConsecutiveFailures, ResultPanic)
-	}
-}
-
-func TestClassifyJoinedErrors(t *testing.T) {
-	exists := apierrors.NewAlreadyExists(schema.GroupResource{}, "web")
-	transient := errors.New("connection refused")
-	tests := []struct {
-		name string
-		err  error
-		want ResultType
-	}{
-		{"only AlreadyExists", errors.Join(exists, nil), ResultBlocked},
-		{"AlreadyExists and a transient error", errors.Join(transient, exists), ResultError},
-		{"a terminal and a transient error, wrapped", fmt.Errorf("apply: %w", errors.Join(TerminalError(exists), transient)), ResultError},
-		{"all inside a terminal error", TerminalError(errors.Join(exists, transient)), ResultTerminal},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			if got := classify(test.err); got != test.want {
-				t.Errorf("classify(%q) = %s, want %s", test.err, got, test.want)
-			}
-		})
-	}
-}
-
-func TestTerminalErrorIsNotRetried(t *testing.T) {
-	terminal := TerminalError(errors.New("invalid spec"))
-	tests := []struct {
-		name        string
-		err         error
-		wantRetried bool
-	}{
-		{"alone", terminal, false},
-		{"wrapped and joined with nil", fmt.Errorf("apply: %w", errors.Join(terminal, nil)), false},
-		{"unless it is joined with a transient error", errors.Join(terminal, errors.New("update status")), true},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				q := NewQueue("test", Options{})
-				q.Add(key("a", "web"))
-				run(t, q, returning(test.err))
-
-				advance(time.Minute)
-
-				entry := q.Entries()[0]
-				if failures := entry.Last.ConsecutiveFailures; (failures > 1) != test.wantRetried {
-					t.Errorf("got %d failures, want retried = %t", failures, test.wantRetried)
-				}
-				wantState := Idle
-				if test.wantRetried {
-					wantState = Delayed
-				}
-				if entry.State != wantState {
-					t.Errorf("got state %s, want %s", entry.State, wantState)
-				}
-			})
-		})
 	}
 }
 

@@ -1,0 +1,98 @@
+package controller
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
+	"k8s.io/klog/v2"
+)
+
+// A contender runs a queue with some workers until the test ends, and returns the function that adds a key.
+type contender func(t *testing.T, workers int, reconcile ReconcileFunc) addFunc
+
+type addFunc func(cache.ObjectName, Priority)
+
+// withRun is a Queue with its defaults.
+func withRun(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
+	q := NewQueue("", Options{Workers: workers})
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := q.Run(klog.NewContext(t.Context(), klog.Logger{}), reconcile); err != nil { // it would log each failure
+			t.Errorf("Run returned %v, want nil", err)
+		}
+	})
+	t.Cleanup(running.Wait)
+	return q.AddWithPriority
+}
+
+// withOwnLoop is a Queue that is used only through client-go's interface, and is not told how many workers there are.
+func withOwnLoop(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
+	q := NewQueue("", Options{})
+	runWorkers(t, q, workers, reconcile)
+	return q.AddWithPriority
+}
+
+// withClientGo is client-go's queue with its defaults.
+func withClientGo(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
+	q := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]())
+	runWorkers(t, q, workers, reconcile)
+	return func(key cache.ObjectName, _ Priority) { q.Add(key) }
+}
+
+// withFIFO is client-go's queue with our backoff, so that only the order differs.
+func withFIFO(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
+	q := workqueue.NewTypedRateLimitingQueue(NewCappedRateLimiter[cache.ObjectName](DefaultBaseDelay, DefaultMaxDelay))
+	runWorkers(t, q, workers, reconcile)
+	return func(key cache.ObjectName, _ Priority) { q.Add(key) }
+}
+
+// runWorkers runs the usual worker loop of a client-go controller until the test ends.
+func runWorkers(t *testing.T, q workqueue.TypedRateLimitingInterface[cache.ObjectName], workers int, reconcile ReconcileFunc) {
+	processNextItem := func() bool {
+		key, shutdown := q.Get()
+		if shutdown || t.Context().Err() != nil {
+			return false
+		}
+		defer q.Done(key)
+		result, err := reconcile(t.Context(), key)
+		if err != nil {
+			q.AddRateLimited(key)
+			return true
+		}
+		q.Forget(key)
+		if result.RequeueAfter > 0 {
+			q.AddAfter(key, result.RequeueAfter)
+		}
+		return true
+	}
+
+	var running sync.WaitGroup
+	for range workers {
+		running.Go(func() {
+			for processNextItem() {
+			}
+		})
+	}
+	t.Cleanup(func() {
+		q.ShutDown()
+		running.Wait()
+	})
+}
+
+// await returns how much fake time it takes to receive from c so many times.
+func await(t *testing.T, c <-chan struct{}, times int) time.Duration {
+	t.Helper()
+	start, timeout := time.Now(), time.After(100*time.Hour)
+	for n := range times {
+		select {
+		case <-c:
+		case <-timeout:
+			t.Errorf("got %d of %d keys after 100 hours, want none to starve", n, times)
+			return time.Since(start)
+		}
+	}
+	return time.Since(start)
+}

@@ -1,0 +1,91 @@
+package controller
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+)
+
+// TerminalError marks an error that no retry can fix, such as an invalid spec. The key counts as failing, but only
+// the next event enqueues it. TerminalError(nil) is nil.
+func TerminalError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return terminalError{err}
+}
+
+type terminalError struct{ error }
+
+func (e terminalError) Unwrap() error { return e.error }
+
+// IsTerminal reports whether err is or wraps a TerminalError. Joined errors are terminal only if all of them are,
+// because one of them, such as a failed status update, may need a retry.
+func IsTerminal(err error) bool {
+	return allJoined(err, func(err error) bool { return errors.As(err, new(terminalError)) })
+}
+
+// allJoined reports whether every error that was joined into err matches.
+func allJoined(err error, matches func(error) bool) bool {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return !slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return !allJoined(err, matches) })
+	}
+	if inner := errors.Unwrap(err); inner != nil && matches(inner) {
+		return allJoined(inner, matches)
+	}
+	return matches(err)
+}
+
+// RetryAfter marks an error that must not be retried for some time, such as an HTTP response with Retry-After. The key
+// counts as failing, and is requeued after delay or its backoff, whichever is longer. The rate limiter's cap does not
+// apply to delay. Of joined errors the longest delay applies. RetryAfter(nil, delay) is nil.
+//
+// An event still enqueues the key at once. If that reconcile fails too, the retry that was already scheduled stays,
+// because client-go's workqueue cannot postpone one.
+//
+// An error of the API server that suggests a delay, such as 429 Too Many Requests, needs no marking.
+func RetryAfter(err error, delay time.Duration) error {
+	if err == nil {
+		return nil
+	}
+	return retryAfterError{err, delay}
+}
+
+type retryAfterError struct {
+	error
+	delay time.Duration
+}
+
+func (e retryAfterError) Unwrap() error { return e.error }
+
+// retryDelay returns the longest delay that err, or any error within it, asks for. errors.As would find only the first.
+func retryDelay(err error) (delay time.Duration) {
+	switch err := err.(type) { //nolint:errorlint // this function unwraps by itself
+	case retryAfterError:
+		return max(err.delay, retryDelay(err.error))
+	case *apierrors.StatusError:
+		seconds, _ := apierrors.SuggestsClientDelay(err)
+		return max(time.Duration(seconds)*time.Second, 0)
+	case interface{ Unwrap() error }:
+		return retryDelay(err.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, inner := range err.Unwrap() {
+			delay = max(delay, retryDelay(inner))
+		}
+	}
+	return delay
+}
+
+func classify(err error) ResultType {
+	switch {
+	case IsTerminal(err):
+		return ResultTerminal
+	case apierrors.IsConflict(err):
+		return ResultConflict
+	case allJoined(err, func(err error) bool { return apierrors.IsInvalid(err) || apierrors.IsAlreadyExists(err) }):
+		return ResultBlocked
+	}
+	return ResultError
+}

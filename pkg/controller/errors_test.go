@@ -1,0 +1,141 @@
+package controller
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
+)
+
+func TestClassifyJoinedErrors(t *testing.T) {
+	exists := apierrors.NewAlreadyExists(schema.GroupResource{}, "web")
+	transient := errors.New("connection refused")
+	tests := []struct {
+		name string
+		err  error
+		want ResultType
+	}{
+		{"only AlreadyExists", errors.Join(exists, nil), ResultBlocked},
+		{"AlreadyExists and a transient error", errors.Join(transient, exists), ResultError},
+		{"a terminal and a transient error, wrapped", fmt.Errorf("apply: %w", errors.Join(TerminalError(exists), transient)), ResultError},
+		{"all inside a terminal error", TerminalError(errors.Join(exists, transient)), ResultTerminal},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			if got := classify(test.err); got != test.want {
+				t.Errorf("classify(%q) = %s, want %s", test.err, got, test.want)
+			}
+		})
+	}
+}
+
+func TestTerminalErrorIsNotRetried(t *testing.T) {
+	terminal := TerminalError(errors.New("invalid spec"))
+	tests := []struct {
+		name        string
+		err         error
+		wantRetried bool
+	}{
+		{"alone", terminal, false},
+		{"wrapped and joined with nil", fmt.Errorf("apply: %w", errors.Join(terminal, nil)), false},
+		{"unless it is joined with a transient error", errors.Join(terminal, errors.New("update status")), true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := NewQueue("test", Options{})
+				q.Add(key("a", "web"))
+				run(t, q, returning(test.err))
+
+				advance(time.Minute)
+
+				entry := q.Entries()[0]
+				if failures := entry.Last.ConsecutiveFailures; (failures > 1) != test.wantRetried {
+					t.Errorf("got %d failures, want retried = %t", failures, test.wantRetried)
+				}
+				wantState := Idle
+				if test.wantRetried {
+					wantState = Delayed
+				}
+				if entry.State != wantState {
+					t.Errorf("got state %s, want %s", entry.State, wantState)
+				}
+			})
+		})
+	}
+}
+
+func TestRetryAfterLengthensTheBackoff(t *testing.T) {
+	const backoff = 10 * time.Second
+	tests := []struct {
+		name      string
+		err       error
+		wantState State
+		wantDelay time.Duration
+	}{
+		{"longer than the backoff and its cap", RetryAfter(errDown, time.Hour), Delayed, time.Hour},
+		{"shorter than the backoff", RetryAfter(errDown, time.Second), Delayed, backoff},
+		{"negative", RetryAfter(errDown, -time.Hour), Delayed, backoff},
+		{"wrapped", fmt.Errorf("bill: %w", RetryAfter(errDown, time.Minute)), Delayed, time.Minute},
+		{"joined", errors.Join(errDown, RetryAfter(errDown, time.Minute), RetryAfter(errDown, time.Hour)), Delayed, time.Hour},
+		{"nested", RetryAfter(RetryAfter(errDown, time.Hour), time.Minute), Delayed, time.Hour},
+		{"suggested by the API server", fmt.Errorf("evict: %w", apierrors.NewTooManyRequests("", 60)), Delayed, time.Minute},
+		{"within a terminal error", TerminalError(RetryAfter(errDown, time.Minute)), Idle, 0},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				limiter := workqueue.NewTypedItemExponentialFailureRateLimiter[cache.ObjectName](backoff, backoff)
+				q := newQueue(t, Options{RateLimiter: limiter})
+				q.Add(key("a", "web"))
+
+				q.ProcessNextItem(t.Context(), returning(test.err))
+
+				if e := q.Entries()[0]; e.State != test.wantState || e.Last.ConsecutiveFailures != 1 {
+					t.Fatalf("got state %s and %d failures, want %s and 1", e.State, e.Last.ConsecutiveFailures, test.wantState)
+				}
+				if test.wantState == Delayed {
+					start := time.Now()
+					q.Get()
+					if got := time.Since(start); got != test.wantDelay {
+						t.Errorf("the key was requeued after %s, want %s", got, test.wantDelay)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestRetryAfterSparesTheDependencyButNotFromAnEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue("test", Options{})
+		for n := range 10 {
+			q.Add(key("a", strconv.Itoa(n)))
+		}
+		run(t, q, returning(RetryAfter(errDown, time.Minute)))
+
+		advance(59 * time.Second)
+		if got := len(q.Recent()); got != 10 {
+			t.Errorf("got %d calls within the delay, want 10", got)
+		}
+
+		q.Add(key("a", "0"))
+		synctest.Wait()
+		if got := len(q.Recent()); got != 11 {
+			t.Errorf("got %d calls after an event, want 11", got)
+		}
+	})
+}
+
+func TestMarkingNoErrorGivesNoError(t *testing.T) {
+	if err := errors.Join(TerminalError(nil), RetryAfter(nil, time.Minute)); err != nil {
+		t.Errorf("got %v, want nil", err)
+	}
+}

@@ -1,0 +1,238 @@
+package controller
+
+import (
+	"container/heap"
+	"container/list"
+	"math"
+	"slices"
+	"time"
+)
+
+// fairQueue decides which key is next, by start-time fair queuing (Goyal, Vin and Cheng, 1996).
+//
+// Each priority, and each namespace within a priority, is charged for the time for which its keys hold a worker. The
+// next key comes from the priority that was charged least in proportion to its share, and is the oldest key of the
+// namespace that was charged least there. A running key is charged as time passes, and also counts with a deposit, so
+// that slow keys cannot take all workers before they are known to be slow. A priority or namespace that had nothing
+// queued catches up with the others when it returns, so it cannot save up the time that it did not use. Each therefore
+// gets its share of the workers' time, however many and however slow its keys are, and what it leaves goes to the rest.
+type fairQueue struct {
+	levels       [High + 1]level
+	running      []*flow // one element for each running key
+	chargedUntil time.Time
+}
+
+// Charges are seconds of worker time. They are float64 because a time.Duration would overflow: that of 1,000 busy
+// workers after 107 days.
+const (
+	// deposit is what a running key is assumed to need beyond what it has had.
+	deposit = 1.0
+	// overhead is charged once for each key, so that keys which take no time, as on a fake clock, are not free.
+	overhead = 0.0001
+)
+
+// level holds the keys of one priority.
+type level struct {
+	share           float64
+	charged         float64 // divided by share
+	workerSeconds   float64 // what its keys have really used, for metrics
+	queued, running int
+
+	flows    map[string]*flow // by namespace
+	waiting  flowHeap         // those with queued keys
+	arrivals uint64           // how often a flow has joined waiting
+
+	// virtualTime is what a flow would have been charged if it had always been there and had always got an equal part.
+	// A new flow starts from it. If it started from the least charged flow, a stream of new ones would starve the rest.
+	virtualTime float64
+}
+
+// flow holds the keys of one namespace within a level. It exists only while one of them is queued or running.
+type flow struct {
+	level     *level
+	namespace string
+	charged   float64
+	keys      list.List // of *item, the oldest first
+	running   int
+
+	arrival uint64 // orders flows of equal rank
+	index   int    // in level.waiting, while keys is not empty
+}
+
+// position is where an item is queued, or counts as running.
+type position struct {
+	flow    *flow
+	element *list.Element // in flow.keys
+}
+
+// The lowest rank is served first.
+func (l *level) rank() float64 { return l.charged + deposit*float64(l.running)/l.share }
+func (f *flow) rank() float64  { return f.charged + deposit*float64(f.running) }
+
+func newFairQueue(shares map[Priority]int) *fairQueue {
+	q := &fairQueue{}
+	for priority := range High + 1 {
+		q.levels[priority] = level{share: float64(shares[priority]), flows: map[string]*flow{}}
+	}
+	return q
+}
+
+// len returns the number of queued keys.
+func (q *fairQueue) len() int {
+	return q.levels[Low].queued + q.levels[Normal].queued + q.levels[High].queued
+}
+
+// push queues an item behind the others of its priority and namespace.
+func (q *fairQueue) push(i *item, now time.Time) {
+	q.chargeRunning(now)
+	l := &q.levels[i.Priority]
+	if l.queued == 0 {
+		l.charged = max(l.charged, q.virtualTime())
+	}
+	f := l.flows[i.Key.Namespace]
+	if f == nil {
+		f = &flow{level: l, namespace: i.Key.Namespace}
+		l.flows[f.namespace] = f
+	}
+	if f.keys.Len() == 0 {
+		l.arrivals++
+		f.charged, f.arrival = max(f.charged, l.virtualTime), l.arrivals
+		heap.Push(&l.waiting, f)
+	}
+	i.position = position{flow: f, element: f.keys.PushBack(i)}
+	l.queued++
+}
+
+// virtualTime is what a level catches up to. That is the least charged one that waits, so that an edit is next. If none
+// waits, nobody has been held up, and all start even.
+func (q *fairQueue) virtualTime() float64 {
+	if q.len() == 0 {
+		return max(q.levels[Low].charged, q.levels[Normal].charged, q.levels[High].charged)
+	}
+	least := math.Inf(1)
+	for priority := range High + 1 {
+		if l := &q.levels[priority]; l.queued > 0 {
+			least = min(least, l.charged)
+		}
+	}
+	return least
+}
+
+// remove takes a queued item out.
+func (q *fairQueue) remove(i *item) {
+	f := i.position.flow
+	f.dequeue(i)
+	f.deleteIfEmpty()
+}
+
+// pop returns the next item, which counts as running until finish is called. The queue must not be empty.
+func (q *fairQueue) pop(now time.Time) *item {
+	q.chargeRunning(now)
+	l := q.nextLevel()
+	f := l.waiting[0]
+	i := f.keys.Front().Value.(*item)
+	l.virtualTime = max(l.virtualTime, f.charged)
+	f.dequeue(i)
+
+	q.running = append(q.running, f)
+	l.running++
+	f.running++
+	f.charge(overhead)
+	return i
+}
+
+// nextLevel returns the level with the lowest rank that has keys queued. The higher priority wins a tie.
+func (q *fairQueue) nextLevel() (next *level) {
+	for priority := High; priority >= Low; priority-- {
+		if l := &q.levels[priority]; l.queued > 0 && (next == nil || l.rank() < next.rank()) {
+			next = l
+		}
+	}
+	return next
+}
+
+// finish stops charging for an item from pop. A second call has no effect.
+func (q *fairQueue) finish(i *item, now time.Time) {
+	f := i.position.flow
+	if f == nil {
+		return
+	}
+	i.position = position{}
+	q.chargeRunning(now)
+
+	n := slices.Index(q.running, f)
+	q.running = slices.Delete(q.running, n, n+1)
+	f.level.running--
+	f.running--
+	f.reorder()
+	f.deleteIfEmpty()
+}
+
+// chargeRunning charges each running key for the time since the last call.
+func (q *fairQueue) chargeRunning(now time.Time) {
+	seconds := now.Sub(q.chargedUntil).Seconds()
+	q.chargedUntil = now
+	for _, f := range q.running {
+		f.charge(seconds)
+		f.level.workerSeconds += seconds
+	}
+}
+
+func (f *flow) charge(seconds float64) {
+	l := f.level
+	l.charged += seconds / l.share
+	l.virtualTime += seconds / float64(len(l.flows))
+	f.charged += seconds
+	f.reorder()
+}
+
+// reorder must be called after the rank of f has changed.
+func (f *flow) reorder() {
+	if f.keys.Len() > 0 {
+		heap.Fix(&f.level.waiting, f.index)
+	}
+}
+
+func (f *flow) dequeue(i *item) {
+	f.keys.Remove(i.position.element)
+	f.level.queued--
+	if f.keys.Len() == 0 {
+		heap.Remove(&f.level.waiting, f.index)
+	}
+}
+
+func (f *flow) deleteIfEmpty() {
+	if f.keys.Len() == 0 && f.running == 0 {
+		delete(f.level.flows, f.namespace)
+	}
+}
+
+// flowHeap implements heap.Interface, with the lowest rank first.
+type flowHeap []*flow
+
+func (h flowHeap) Len() int { return len(h) }
+
+func (h flowHeap) Less(i, j int) bool {
+	if a, b := h[i].rank(), h[j].rank(); a != b {
+		return a < b
+	}
+	return h[i].arrival < h[j].arrival
+}
+
+func (h flowHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+
+func (h *flowHeap) Push(element any) {
+	f := element.(*flow)
+	f.index = len(*h)
+	*h = append(*h, f)
+}
+
+func (h *flowHeap) Pop() any {
+	last := len(*h) - 1
+	f := (*h)[last]
+	*h = slices.Delete(*h, last, last+1)
+	return f
+}

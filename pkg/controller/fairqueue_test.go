@@ -1,0 +1,376 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"runtime"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"k8s.io/client-go/tools/cache"
+)
+
+func TestWorkerTimeIsDividedByShares(t *testing.T) {
+	// backlog is a namespace that always has keys queued.
+	type backlog struct {
+		namespace string
+		priority  Priority
+		takes     time.Duration
+	}
+	tests := []struct {
+		name     string
+		shares   map[Priority]int
+		backlogs []backlog
+		want     map[string]float64 // the fraction of all worker time, by namespace
+	}{
+		{
+			name:     "priorities, however slow their keys are",
+			backlogs: []backlog{{"high", High, 200 * time.Millisecond}, {"normal", Normal, time.Second}, {"low", Low, 10 * time.Second}},
+			want:     map[string]float64{"high": 16.0 / 21, "normal": 4.0 / 21, "low": 1.0 / 21},
+		},
+		{
+			name:     "a share that is not used goes to the others",
+			shares:   map[Priority]int{Normal: 1, Low: 3},
+			backlogs: []backlog{{"normal", Normal, 10 * time.Second}, {"low", Low, time.Second}},
+			want:     map[string]float64{"normal": 0.25, "low": 0.75},
+		},
+		{
+			name:     "namespaces divide the share of their priority equally",
+			backlogs: []backlog{{"fast", Normal, 200 * time.Millisecond}, {"slow", Normal, 10 * time.Second}, {"low", Low, time.Second}},
+			want:     map[string]float64{"fast": 0.4, "slow": 0.4, "low": 0.2},
+		},
+	}
+	for _, test := range tests {
+		for _, workers := range []int{1, 4} {
+			t.Run(fmt.Sprintf("%s, %d workers", test.name, workers), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					const capacity = time.Hour // of worker time
+					q, backlogs := NewQueue("", Options{Shares: test.shares}), map[string]backlog{}
+					for _, b := range test.backlogs {
+						backlogs[b.namespace] = b
+						for n := range 10 {
+							q.AddWithPriority(key(b.namespace, strconv.Itoa(n)), b.priority)
+						}
+					}
+					var mu sync.Mutex
+					got := map[string]float64{}
+					runWorkers(t, q, workers, func(_ context.Context, k cache.ObjectName) (Result, error) {
+						b := backlogs[k.Namespace]
+						time.Sleep(b.takes)
+						q.AddWithPriority(k, b.priority)
+						mu.Lock()
+						defer mu.Unlock()
+						got[k.Namespace] += float64(b.takes) / float64(capacity)
+						return Result{}, nil
+					})
+
+					advance(capacity / time.Duration(workers))
+
+					mu.Lock()
+					defer mu.Unlock()
+					if diff := cmp.Diff(test.want, maps.Clone(got), cmpopts.EquateApprox(0, 0.015)); diff != "" {
+						t.Errorf("fractions of the worker time (-want +got):\n%s", diff)
+					}
+				})
+			})
+		}
+	}
+}
+
+// If a key were charged only when it returns, the hanging ones would look cheap, and soon hold all workers.
+func TestHangingKeysLeaveWorkersToOthers(t *testing.T) {
+	tests := []struct {
+		name              string
+		hanging, healthy  Priority
+		hangingNamespace  string
+		healthyNamespaces int
+	}{
+		{"of another namespace", Low, Low, "hanging", 1},
+		{"of many other namespaces", Low, Low, "hanging", 20},
+		{"of a higher priority", Low, Normal, "0", 1},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, converged := NewQueue("", Options{}), make(chan struct{}, 1000)
+				for n := range 10 {
+					q.AddWithPriority(key(test.hangingNamespace, fmt.Sprint("hanging-", n)), test.hanging)
+				}
+				healthy := map[cache.ObjectName]bool{}
+				for n := range 1000 {
+					k := key(strconv.Itoa(n%test.healthyNamespaces), strconv.Itoa(n))
+					healthy[k] = true
+					q.AddWithPriority(k, test.healthy)
+				}
+				runWorkers(t, q, 4, func(_ context.Context, k cache.ObjectName) (Result, error) {
+					if !healthy[k] {
+						time.Sleep(15 * time.Minute)
+						return Result{}, errDown
+					}
+					time.Sleep(100 * time.Millisecond)
+					converged <- struct{}{}
+					return Result{}, nil
+				})
+
+				if got := await(t, converged, 1000); got > 51*time.Second {
+					t.Errorf("the healthy keys took %v, want at most 51s, which needs two of the four workers", got)
+				}
+			})
+		})
+	}
+}
+
+// The past counts only as far as somebody has waited: a priority can neither save its share, nor get into debt alone.
+func TestIdleTimeIsNeitherSavedNorOwed(t *testing.T) {
+	for _, busy := range []Priority{Low, High} {
+		t.Run(fmt.Sprint("after an hour in which only ", busy, " had keys"), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := newQueue(t, Options{Shares: map[Priority]int{High: 5, Low: 2}})
+				q.AddWithPriority(key("a", "earlier"), busy)
+				serve(q, time.Hour)
+
+				for n := range 4 {
+					q.AddWithPriority(key("a", fmt.Sprint("low", n)), Low)
+					q.AddWithPriority(key("a", fmt.Sprint("high", n)), High)
+				}
+
+				got := serve(q, time.Second)[:6]
+				want := []string{"high0", "low0", "high1", "high2", "low1", "high3"}
+				if diff := cmp.Diff(want, got); diff != "" {
+					t.Errorf("order of keys (-want +got):\n%s", diff)
+				}
+			})
+		})
+	}
+}
+
+func TestAbandonedReconcileIsNoLongerCharged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue("test", Options{ReconcileTimeout: time.Minute})
+		q.Add(key("a", "hanging"))
+		run(t, q, func(context.Context, cache.ObjectName) (Result, error) {
+			<-t.Context().Done()
+			return Result{}, nil
+		})
+
+		advance(10 * time.Second)
+		if got := q.WorkerSeconds(Normal); got != 10 {
+			t.Errorf("got %v worker seconds while the reconcile runs, want 10", got)
+		}
+		advance(time.Hour)
+		if got, want := q.WorkerSeconds(Normal), (time.Minute + gracePeriod).Seconds(); got != want {
+			t.Errorf("got %v worker seconds after an hour, want %v: the timeout and the grace period", got, want)
+		}
+	})
+}
+
+// Every reconcile takes 500 ms, and the new object is in the same namespace as the 2,000 periodic ones.
+func TestNewObjectPollsAheadOfPeriodicKeys(t *testing.T) {
+	tests := []struct {
+		name        string
+		added       Priority // of the periodic keys
+		period, age time.Duration
+	}{
+		{"during a restart", Low, 10 * time.Minute, time.Second},
+		{"while the workers cannot keep up", Low, 10 * time.Second, 10 * time.Minute},
+		{"after the periodic keys were new themselves", High, 10 * time.Second, 10 * time.Minute},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				polls, ready := 0, make(chan struct{})
+				add := withRun(t, 4, func(_ context.Context, k cache.ObjectName) (Result, error) {
+					time.Sleep(500 * time.Millisecond)
+					if k.Name != "new" {
+						return Result{RequeueAfter: test.period}, nil
+					}
+					if polls++; polls < 5 {
+						return Result{RequeueAfter: 2 * time.Second}, nil
+					}
+					close(ready)
+					return Result{}, nil
+				})
+				for n := range 2000 {
+					add(key("a", strconv.Itoa(n)), test.added)
+				}
+				time.Sleep(test.age + 100*time.Millisecond)
+
+				add(key("a", "new"), High)
+
+				got := await(t, ready, 1)
+				t.Log("five polls took", got)
+				if got >= 15*time.Second {
+					t.Errorf("five polls took %v, want less than 15s", got)
+				}
+			})
+		})
+	}
+}
+
+// checkAgainstFIFO fails if a scenario takes over 10 % longer with our queue than with a FIFO that has the same backoff.
+func checkAgainstFIFO(t *testing.T, scenario func(*testing.T, contender) time.Duration) {
+	t.Helper()
+	measure := func(start contender) (took time.Duration) {
+		synctest.Test(t, func(t *testing.T) { took = scenario(t, start) })
+		return took
+	}
+	ours, ownLoop, fifo := measure(withRun), measure(withOwnLoop), measure(withFIFO)
+	t.Logf("Run %v, own loop %v, FIFO %v", ours, ownLoop, fifo)
+	if want := fifo * 11 / 10; max(ours, ownLoop) > want {
+		t.Errorf("took %v with Run and %v with an own loop, want at most %v", ours, ownLoop, want)
+	}
+}
+
+// 2,000 keys in 10 namespaces fail for three minutes, and then succeed in 50 ms.
+func TestRecoveryIsAsFastAsWithAFIFO(t *testing.T) {
+	for _, failureTakes := range []time.Duration{time.Millisecond, 2 * time.Second} {
+		t.Run(fmt.Sprint("a failure takes ", failureTakes), func(t *testing.T) {
+			checkAgainstFIFO(t, func(t *testing.T, start contender) time.Duration {
+				endOfOutage, converged := time.Now().Add(3*time.Minute), make(chan struct{}, 2000)
+				add := start(t, 4, func(context.Context, cache.ObjectName) (Result, error) {
+					if time.Now().Before(endOfOutage) {
+						time.Sleep(failureTakes)
+						return Result{}, errDown
+					}
+					time.Sleep(50 * time.Millisecond)
+					converged <- struct{}{}
+					return Result{}, nil
+				})
+				for n := range 2000 {
+					add(key(strconv.Itoa(n%10), strconv.Itoa(n)), Low)
+				}
+				time.Sleep(time.Until(endOfOutage))
+				return await(t, converged, 2000)
+			})
+		})
+	}
+}
+
+// 100 keys are requeued until there have been 3,000 reconciles.
+func TestThroughputIsThatOfAFIFO(t *testing.T) {
+	tests := map[string]object{
+		"failing":           {takes: 10 * time.Second, err: errDown},
+		"slow and periodic": {takes: 10 * time.Second, period: time.Second},
+		"fast and periodic": {takes: 500 * time.Millisecond, period: time.Second},
+	}
+	for name, o := range tests {
+		for _, workers := range []int{1, 2, 4, 16} {
+			t.Run(fmt.Sprintf("%s, %d workers", name, workers), func(t *testing.T) {
+				checkAgainstFIFO(t, func(t *testing.T, start contender) time.Duration {
+					reconciled := make(chan struct{}, 4000)
+					add := start(t, workers, func(context.Context, cache.ObjectName) (Result, error) {
+						time.Sleep(o.takes)
+						reconciled <- struct{}{}
+						return Result{RequeueAfter: o.period}, o.err
+					})
+					for n := range 100 {
+						add(key("a", strconv.Itoa(n)), Low)
+					}
+					return await(t, reconciled, 3000)
+				})
+			})
+		}
+	}
+}
+
+// Ten keys of 30 s hold all workers and keep coming back, when 1,000 keys of 5 ms arrive in another namespace.
+func TestSlowNeighborDelaysOthersByOneReconcile(t *testing.T) {
+	for _, priority := range []Priority{Low, Normal} {
+		t.Run(priority.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var add addFunc
+				converged := make(chan struct{}, 1000)
+				add = withRun(t, 4, func(_ context.Context, k cache.ObjectName) (Result, error) {
+					if k.Namespace == "slow" {
+						time.Sleep(30 * time.Second)
+						add(k, priority)
+					} else {
+						time.Sleep(5 * time.Millisecond)
+						converged <- struct{}{}
+					}
+					return Result{}, nil
+				})
+				for n := range 10 {
+					add(key("slow", strconv.Itoa(n)), priority)
+				}
+				time.Sleep(time.Hour + time.Second)
+
+				for n := range 1000 {
+					add(key("fast", strconv.Itoa(n)), priority)
+				}
+
+				if got := await(t, converged, 1000); got > 32*time.Second {
+					t.Errorf("the fast keys took %v, want at most 32s: the rest of a slow one, and their own time", got)
+				}
+			})
+		})
+	}
+}
+
+// 100 keys of one second wait in Low. Meanwhile each reconcile of 16 others adds a key in a namespace that is new.
+func TestStreamOfNewNamespacesStarvesNothing(t *testing.T) {
+	for _, priority := range []Priority{Low, Normal, High} {
+		t.Run(priority.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var add addFunc
+				var namespaces atomic.Int64
+				addInNewNamespace := func() { add(key(fmt.Sprint(namespaces.Add(1)), "new"), priority) }
+				converged := make(chan struct{}, 100)
+				add = withRun(t, 4, func(_ context.Context, k cache.ObjectName) (Result, error) {
+					time.Sleep(time.Second)
+					if k.Name == "new" {
+						addInNewNamespace()
+					} else {
+						converged <- struct{}{}
+					}
+					return Result{}, nil
+				})
+				for range 16 {
+					addInNewNamespace()
+				}
+				for n := range 100 {
+					add(key("old", strconv.Itoa(n)), Low)
+				}
+
+				if got := await(t, converged, 100); got > 10*time.Minute {
+					t.Errorf("the old keys took %v, want at most 10m: a seventeenth of four workers needs 425s", got)
+				}
+			})
+		})
+	}
+}
+
+// The queue is never empty meanwhile.
+func TestNamespacesThatComeAndGoLeaveNoMemoryBehind(t *testing.T) {
+	q, namespaces := newQueue(t, Options{}), 0
+	heapAfter := func(more int) int64 {
+		for range more {
+			namespaces++
+			k := key(strconv.Itoa(namespaces), "web")
+			q.AddWithPriority(k, Low)
+			q.AddWithPriority(k, Priority(namespaces%3))
+			if q.Len() > 100 {
+				k, _ := q.Get()
+				q.Done(k)
+			}
+		}
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+
+	before := heapAfter(10_000)
+	growth := heapAfter(200_000) - before
+
+	if growth > 200_000 {
+		t.Errorf("the heap grew by %d bytes for 200,000 namespaces, want less than one byte for each", growth)
+	}
+}

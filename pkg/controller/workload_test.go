@@ -1,0 +1,236 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/tools/cache"
+)
+
+// The tests in this file run a restart and some edits on a fake clock, with our queue and with client-go's. The workloads
+// are seeded, but the jitter of retries and the order of goroutines are not, so the figures vary a little.
+
+var seed = flag.Uint64("seed", 0, "the seed of the first random workload")
+
+var errDown = errors.New("the dependency is down")
+
+// object says what the reconciles of a key do.
+type object struct {
+	key    cache.ObjectName
+	takes  time.Duration
+	period time.Duration // of RequeueAfter
+	err    error
+}
+
+func (o object) isHealthy() bool { return o.err == nil && o.takes <= time.Second }
+
+// edit is a key of 5 ms that is added with High priority, some time after the restart.
+type edit struct {
+	key cache.ObjectName
+	at  time.Duration
+}
+
+const editTakes = 5 * time.Millisecond
+
+type workload struct {
+	workers int
+	objects []object // in the order of the initial list
+	edits   []edit
+}
+
+// add adds an object with a name of its own.
+func (w *workload) add(namespace string, o object) {
+	o.key = key(namespace, strconv.Itoa(len(w.objects)))
+	w.objects = append(w.objects, o)
+}
+
+// addEdit adds an edit at a random time before the given one.
+func (w *workload) addEdit(random *rand.Rand, namespace string, before time.Duration) {
+	w.edits = append(w.edits, edit{key(namespace, fmt.Sprint("edit-", len(w.edits))), time.Duration(random.Int64N(int64(before)))})
+}
+
+func (w *workload) shuffle(random *rand.Rand) {
+	random.Shuffle(len(w.objects), func(i, j int) { w.objects[i], w.objects[j] = w.objects[j], w.objects[i] })
+}
+
+// run returns when each healthy object had been reconciled once, and the latencies of the edits in ascending order.
+func (w *workload) run(t *testing.T, start contender) (restart time.Duration, edits []time.Duration) {
+	synctest.Test(t, func(t *testing.T) {
+		objects, healthy := map[cache.ObjectName]object{}, 0
+		for _, o := range w.objects {
+			objects[o.key] = o
+			if o.isHealthy() {
+				healthy++
+			}
+		}
+		edited := map[cache.ObjectName]chan struct{}{}
+		for _, e := range w.edits {
+			edited[e.key] = make(chan struct{})
+		}
+
+		var seen sync.Map
+		converged := make(chan struct{}, healthy)
+		add := start(t, w.workers, func(_ context.Context, key cache.ObjectName) (Result, error) {
+			if done, isEdit := edited[key]; isEdit {
+				time.Sleep(editTakes)
+				close(done)
+				return Result{}, nil
+			}
+			o := objects[key]
+			time.Sleep(o.takes)
+			if _, again := seen.LoadOrStore(key, true); !again && o.isHealthy() {
+				converged <- struct{}{}
+			}
+			return Result{RequeueAfter: o.period}, o.err
+		})
+
+		for _, o := range w.objects {
+			add(o.key, Low)
+		}
+		edits = make([]time.Duration, len(w.edits))
+		var users sync.WaitGroup
+		for n, e := range w.edits {
+			users.Go(func() {
+				time.Sleep(e.at)
+				add(e.key, High)
+				edits[n] = await(t, edited[e.key], 1)
+			})
+		}
+		restart = await(t, converged, healthy)
+		users.Wait()
+	})
+	slices.Sort(edits)
+	return restart, edits
+}
+
+func percentile[T float64 | time.Duration](sorted []T, p int) T { return sorted[(len(sorted)-1)*p/100] }
+
+// 1,000 healthy keys of 5 ms are in the namespace "a". There are more slow keys than workers, or else no queue would stall.
+func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
+	tests := []struct {
+		name      string
+		count     int
+		namespace string
+		slow      object
+	}{
+		{"10 time out after 30s", 10, "a", object{takes: 30 * time.Second, err: errDown}},
+		{"10 time out after 30s in another namespace", 10, "b", object{takes: 30 * time.Second, err: errDown}},
+		{"50 time out after 10s", 50, "a", object{takes: 10 * time.Second, err: errDown}},
+		{"200 fail after 800ms", 200, "a", object{takes: 800 * time.Millisecond, err: errDown}},
+		{"20 succeed after 10s and requeue in another namespace", 20, "b", object{takes: 10 * time.Second, period: 10 * time.Second}},
+	}
+	for _, test := range tests {
+		for _, workers := range []int{1, 2, 3, 4, 8} {
+			t.Run(fmt.Sprintf("%s, %d workers", test.name, workers), func(t *testing.T) {
+				random, w := rand.New(rand.NewPCG(*seed, 0)), workload{workers: workers}
+				for range 1000 {
+					w.add("a", object{takes: 5 * time.Millisecond})
+				}
+				for range test.count {
+					w.add(test.namespace, test.slow)
+				}
+				w.shuffle(random)
+				for range 30 {
+					w.addEdit(random, "a", 10*time.Minute)
+				}
+
+				peerRestart, peerEdits := w.run(t, withClientGo)
+				for name, start := range map[string]contender{"Run": withRun, "own loop": withOwnLoop} {
+					restart, edits := w.run(t, start)
+
+					t.Logf("%s: restart %v (client-go %v), p90 of edits %v (%v)",
+						name, restart, peerRestart, percentile(edits, 90), percentile(peerEdits, 90))
+					if want := peerRestart * 5 / 4; restart > want {
+						t.Errorf("%s: the restart took %v, want at most %v", name, restart, want)
+					}
+					if got, want := slices.Max(edits), test.slow.takes+10*editTakes; got > want {
+						t.Errorf("%s: an edit took %v, want at most %v: one reconcile and the edits", name, got, want)
+					}
+				}
+			})
+		}
+	}
+}
+
+// randomWorkload has 100 to 1,000 keys that succeed within a second. One to four more groups of up to 200 keys take 1 ms
+// to 60 s, and fail, are periodic or succeed. Each group is spread over some of up to 50 namespaces.
+func randomWorkload(seed uint64) workload {
+	random := rand.New(rand.NewPCG(seed, 0))
+	logUniform := func(low, high float64) float64 { return low * math.Pow(high/low, random.Float64()) }
+	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+	w := workload{workers: 1 + random.IntN(16)}
+	namespaces := 1 + random.IntN(50)
+	addGroup := func(count, takes float64, o object) {
+		first, spread := random.IntN(namespaces), int(logUniform(1, float64(namespaces+1)))
+		for range int(count) {
+			namespace := strconv.Itoa((first + random.IntN(spread)) % namespaces)
+			o.takes = max(seconds(takes*logUniform(0.5, 1)), time.Millisecond)
+			w.add(namespace, o)
+		}
+	}
+	addGroup(logUniform(100, 1000), logUniform(0.001, 1), object{})
+	for range 1 + random.IntN(4) {
+		kinds := []object{{err: errDown}, {period: seconds(logUniform(5, 300))}, {}}
+		addGroup(logUniform(1, 200), logUniform(0.001, 60), kinds[random.IntN(len(kinds))])
+	}
+	w.shuffle(random)
+	for range 20 {
+		w.addEdit(random, strconv.Itoa(random.IntN(namespaces)), 10*time.Minute)
+	}
+	return w
+}
+
+// Fairness has a price: healthy keys in one of n busy namespaces get 1/n of the time, where a FIFO serves them by their
+// number. So single workloads are slower than with client-go, and the bounds are on the distribution.
+func TestRandomWorkloads(t *testing.T) {
+	count := uint64(300)
+	if testing.Short() {
+		count = 30
+	}
+	var restartRatios, editRatios []float64
+	for n := range count {
+		w := randomWorkload(*seed + n)
+
+		restart, edits := w.run(t, withRun)
+		peerRestart, peerEdits := w.run(t, withClientGo)
+
+		ratio := float64(restart) / float64(peerRestart)
+		restartRatios = append(restartRatios, ratio)
+		editRatios = append(editRatios, float64(percentile(edits, 90))/float64(percentile(peerEdits, 90)))
+		if ratio > 3 {
+			t.Logf("seed %d: the restart takes %v, and %v with client-go", *seed+n, restart, peerRestart)
+		}
+	}
+
+	slices.Sort(restartRatios)
+	slices.Sort(editRatios)
+	for _, bound := range []struct {
+		name   string
+		ratios []float64
+		p      int
+		want   float64
+	}{
+		{"restart", restartRatios, 50, 1.05},
+		{"restart", restartRatios, 90, 2},
+		{"restart", restartRatios, 100, 10},
+		{"edit", editRatios, 50, 1},
+		{"edit", editRatios, 90, 1.5},
+	} {
+		got := percentile(bound.ratios, bound.p)
+		t.Logf("%s, p%d: %.2f times client-go's", bound.name, bound.p, got)
+		if got > bound.want {
+			t.Errorf("%s, p%d: got %.2f times client-go's, want at most %.2f", bound.name, bound.p, got, bound.want)
+		}
+	}
+}
