@@ -53,6 +53,33 @@ func TestMetricsCountReconcilesAndFailingObjects(t *testing.T) {
 	})
 }
 
+func TestMetricsGiveWaitingAndWorkerTimeByPriority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		r := newReplica(t, server)
+		r.addController("webapp", controller.Options{Workers: 1}, func(context.Context, cache.ObjectName) (controller.Result, error) {
+			time.Sleep(10 * time.Second)
+			return controller.Result{}, nil
+		})
+		r.start()
+
+		server.put(t, "webapps", webApp("prod", "first"))
+		server.put(t, "webapps", webApp("prod", "second"))
+
+		advance(4 * time.Second)
+		r.checkMetrics("during the first reconcile", map[string]string{
+			`steadwatch_worker_seconds_total{controller="webapp",priority="High"}`: "4",
+		})
+		advance(time.Minute)
+		r.checkMetrics("after both", map[string]string{
+			`steadwatch_worker_seconds_total{controller="webapp",priority="High"}`:         "20",
+			`steadwatch_worker_seconds_total{controller="webapp",priority="Low"}`:          "0",
+			`steadwatch_queue_duration_seconds_count{controller="webapp",priority="High"}`: "2",
+			`steadwatch_queue_duration_seconds_sum{controller="webapp",priority="High"}`:   "10",
+		})
+	})
+}
+
 func TestMetricsOfInformers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()

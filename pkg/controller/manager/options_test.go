@@ -9,6 +9,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
 func TestDefaultOptions(t *testing.T) {
@@ -21,7 +24,11 @@ func TestDefaultOptions(t *testing.T) {
 		CanaryUnhealthyAfter: 5 * time.Minute,
 		Workers:              4,
 		ReconcileTimeout:     15 * time.Minute,
+		RetryBaseDelay:       100 * time.Millisecond,
 		RetryMaxDelay:        30 * time.Second,
+		HighShare:            16,
+		NormalShare:          4,
+		LowShare:             1,
 		ShutdownTimeout:      30 * time.Second,
 		HealthAddress:        ":8081",
 		MetricsAddress:       ":8080",
@@ -57,6 +64,11 @@ func TestValidateNamesTheInvalidFlag(t *testing.T) {
 		{"no workers", "--workers=0", "--workers: want more than 0"},
 		{"no reconcile timeout", "--reconcile-timeout=0", "--reconcile-timeout: want more than 0"},
 		{"no backoff", "--retry-max-delay=0", "--retry-max-delay: want more than 0"},
+		{"no first backoff", "--retry-base-delay=0", "--retry-base-delay: want more than 0"},
+		{"first backoff above the cap", "--retry-base-delay=1m", "--retry-base-delay=1m0s: want at most --retry-max-delay, which is 30s"},
+		{"no share for High", "--queue-share-high=0", "--queue-share-high: want more than 0"},
+		{"no share for Normal", "--queue-share-normal=-1", "--queue-share-normal: want more than 0"},
+		{"no share for Low", "--queue-share-low=0", "--queue-share-low: want more than 0"},
 		{"no shutdown timeout", "--shutdown-timeout=0", "--shutdown-timeout: want more than 0"},
 		{"no canary", "--watch-canary-interval=0", ""},
 		{"unhealthy after two canary writes", "--watch-canary-unhealthy-after=2m", ""},
@@ -66,6 +78,20 @@ func TestValidateNamesTheInvalidFlag(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			checkError(t, "Validate", parseOptions(t, test.flag).Validate(), test.wantErr)
 		})
+	}
+}
+
+func TestQueueFlagsApplyWhereAControllerHasNoSetting(t *testing.T) {
+	o := parseOptions(t, "--retry-base-delay=10s", "--queue-share-high=7", "--queue-share-normal=6", "--queue-share-low=5")
+
+	got := o.QueueOptions(controller.Options{Shares: map[controller.Priority]int{controller.Normal: 2}})
+
+	want := map[controller.Priority]int{controller.High: 7, controller.Normal: 2, controller.Low: 5}
+	if diff := cmp.Diff(want, got.Shares); diff != "" {
+		t.Errorf("shares (-want +got):\n%s", diff)
+	}
+	if delay := got.RateLimiter.When(cache.ObjectName{}); delay < 5*time.Second || delay > 10*time.Second {
+		t.Errorf("got a first backoff of %s, want 10s less the jitter of up to half", delay)
 	}
 }
 
