@@ -44,6 +44,8 @@ func TestPage(t *testing.T) {
 		.observe(document.body, {subtree: true, childList: true, attributes: true})`)
 	f.rollOutAnew("prod/payments")
 	b.until("the change to be on its way", "window.sawChange")
+	b.until("the worker time of a namespace and of a key",
+		`/\w+\s+\d+ %/.test(document.querySelector('#namespaces').innerText) && document.querySelector('#keys a').hash.includes('/')`)
 
 	poll.Eventually(t, "the Tab key to reach shop/cart", func() error {
 		perform(b, chromedp.KeyEvent(kb.Tab))
@@ -59,7 +61,7 @@ func TestPage(t *testing.T) {
 		f.record(page+"debug/", "../../docs/pipeline.html")
 		b.eval("document.activeElement.blur(), scrollTo(0, 0)")
 		for _, scheme := range []string{"light", "dark"} {
-			b.show(1360, 850, scheme)
+			b.show(1360, 940, scheme)
 			f.rollOutAnew("prod/payments", "prod/ledger", "prod/accounts", "shop/search", "shop/checkout")
 			b.until("much to be on its way", "document.querySelectorAll('.dot').length > 3")
 			b.picture("../../docs/page-" + scheme + ".png")

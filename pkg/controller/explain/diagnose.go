@@ -143,6 +143,8 @@ func diagnoseError(last controller.Outcome, conditions []metav1.Condition) diagn
 		d.Verdict, d.Do = blocked, "The error is terminal and is not retried. Change the object to reconcile it again."
 	case last.Result == controller.ResultBlocked, anyTrue(conditions, "Degraded", "Stalled"):
 		d.Verdict = blocked
+	case last.RetryAfter > 0:
+		d.Do = fmt.Sprintf("The error asks for a delay of %s before each retry. If it persists, fix its cause.", last.RetryAfter)
 	}
 	return d
 }

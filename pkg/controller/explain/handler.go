@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"k8s.io/client-go/dynamic"
@@ -22,7 +21,6 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
 //go:embed page.html
@@ -31,7 +29,7 @@ var page string
 // Handler serves a page at /, and below /debug/, as text or with format=json:
 //
 //	GET  explain?kind=webapp&key=prod/payments   why an object does not converge
-//	GET  queue?namespace=prod                    the keys in the queue and failed ones; namespace is optional
+//	GET  queue?namespace=prod                    queued and failed keys, and who has used the workers; namespace is optional
 //	GET  pipeline?kind=webapp                    all that the page shows, only as JSON
 //	POST run?kind=webapp&key=prod/payments       enqueues an object with high priority
 //
@@ -175,56 +173,4 @@ func respond(w http.ResponseWriter, r *http.Request, body any) {
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	_, _ = io.WriteString(w, text.String())
-}
-
-// queue summarizes a work queue. It counts queued keys by priority and the others by state, and lists 20 of each.
-type queue struct {
-	Kind    string
-	Workers int
-	Count   map[string]int
-	Entries []controller.Entry
-}
-
-type queues []queue
-
-func (all views) queues(namespace string) (qs queues) {
-	for _, v := range all {
-		q := queue{Kind: v.name(), Workers: v.Queue.Options.Workers, Count: map[string]int{}}
-		for _, e := range v.Queue.Entries() {
-			if namespace != "" && e.Key.Namespace != "" && e.Key.Namespace != namespace {
-				continue
-			}
-			group := string(e.State)
-			if e.State == controller.Queued {
-				group = e.Priority.String()
-			}
-			if q.Count[group]++; q.Count[group] <= 20 {
-				e.Last.Reason = status.Sanitize(e.Last.Reason)
-				q.Entries = append(q.Entries, e)
-			}
-		}
-		qs = append(qs, q)
-	}
-	return qs
-}
-
-func (all queues) String() string {
-	var text strings.Builder
-	for _, q := range all {
-		queued := q.Count["High"] + q.Count["Normal"] + q.Count["Low"]
-		fmt.Fprintf(&text, "%s: %d processing on %d workers, %d queued, %d delayed\n",
-			q.Kind, q.Count["Processing"], q.Workers, queued, q.Count["Delayed"])
-		table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-		for _, state := range []controller.State{controller.Processing, controller.Queued, controller.Delayed, controller.Idle} {
-			for _, e := range q.Entries {
-				if e.State == state {
-					fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", state, e.Priority,
-						status.Sanitize(e.Key.String()), e.Describe(), e.Last.Reason)
-				}
-			}
-		}
-		_ = table.Flush() // a strings.Builder never fails
-		text.WriteString("\n")
-	}
-	return text.String()
 }

@@ -250,7 +250,6 @@ Queued      High    test/edited     has waited for a worker for 5s
 Queued      Low     cluster-scoped  has waited for a worker for 5s
 Delayed     Normal  prod/failing    requeued in 55s, or on the next event  first\nsecond
 Idle        Normal  prod/invalid    enqueued on the next event             bad schedule
-
 `,
 		},
 		{
@@ -259,7 +258,6 @@ Idle        Normal  prod/invalid    enqueued on the next event             bad s
 			want: `webapps.platform.tejo.dev: 0 processing on 4 workers, 2 queued, 0 delayed
 Queued  High  test/edited     has waited for a worker for 5s
 Queued  Low   cluster-scoped  has waited for a worker for 5s
-
 `,
 		},
 	}
@@ -278,7 +276,8 @@ Queued  Low   cluster-scoped  has waited for a worker for 5s
 
 				text := serve(f.handler, http.MethodGet, "/debug/queue?"+test.query).Body.String()
 
-				if diff := cmp.Diff(test.want, trailingSpaces.ReplaceAllString(text, "")); diff != "" {
+				keys, _, _ := strings.Cut(text, "Worker time")
+				if diff := cmp.Diff(test.want, trailingSpaces.ReplaceAllString(keys, "")); diff != "" {
 					t.Errorf("text (-want +got):\n%s", diff)
 				}
 			})

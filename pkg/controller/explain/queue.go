@@ -1,0 +1,142 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/status"
+)
+
+// queue summarizes a work queue. It counts queued keys by priority and the others by state, and lists 20 of each.
+type queue struct {
+	Kind    string
+	Workers int
+	Count   map[string]int
+	Entries []controller.Entry
+	Usage   usage
+}
+
+type queues []queue
+
+// queues summarizes the keys of a namespace and the cluster-scoped ones, or all keys if namespace is "".
+func (all views) queues(namespace string) (qs queues) {
+	isShown := func(key cache.ObjectName) bool {
+		return namespace == "" || key.Namespace == "" || key.Namespace == namespace
+	}
+	for _, v := range all {
+		entries := v.Queue.Entries()
+		q := queue{Kind: v.name(), Workers: v.Queue.Options.Workers, Count: map[string]int{}}
+		q.Usage = recentUsage(v.Queue.Recent(), entries, isShown)
+		for _, e := range entries {
+			if !isShown(e.Key) {
+				continue
+			}
+			group := string(e.State)
+			if e.State == controller.Queued {
+				group = e.Priority.String()
+			}
+			if q.Count[group]++; q.Count[group] <= 20 {
+				e.Last.Reason = status.Sanitize(e.Last.Reason)
+				q.Entries = append(q.Entries, e)
+			}
+		}
+		qs = append(qs, q)
+	}
+	return qs
+}
+
+func (all queues) String() string {
+	var text strings.Builder
+	for _, q := range all {
+		queued := q.Count["High"] + q.Count["Normal"] + q.Count["Low"]
+		fmt.Fprintf(&text, "%s: %d processing on %d workers, %d queued, %d delayed\n",
+			q.Kind, q.Count["Processing"], q.Workers, queued, q.Count["Delayed"])
+		table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+		for _, state := range []controller.State{controller.Processing, controller.Queued, controller.Delayed, controller.Idle} {
+			for _, e := range q.Entries {
+				if e.State == state {
+					fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", state, e.Priority,
+						status.Sanitize(e.Key.String()), e.Describe(), e.Last.Reason)
+				}
+			}
+		}
+		_ = table.Flush() // a strings.Builder never fails
+		text.WriteString(q.Usage.String() + "\n")
+	}
+	return text.String()
+}
+
+// queueStep says where a key is in the queue, and for a queued one what it is waiting behind.
+func (s *snapshot) queueStep(key cache.ObjectName, recent []controller.Outcome, shares map[controller.Priority]int) string {
+	own := s.entries[key]
+	if own.State != controller.Queued {
+		return own.Describe()
+	}
+
+	var ahead int                               // of its own priority and namespace
+	var running []controller.Entry              // all
+	namespaces := sets.New[string]()            // the others of its own priority
+	priorities := map[controller.Priority]int{} // the keys of the others
+	for _, e := range s.entries {
+		switch {
+		case e.State == controller.Processing:
+			running = append(running, e)
+		case e.State != controller.Queued:
+		case e.Priority != own.Priority:
+			priorities[e.Priority]++
+		case e.Key.Namespace != key.Namespace:
+			namespaces.Insert(e.Key.Namespace)
+		case e.Since.Before(own.Since):
+			ahead++
+		}
+	}
+
+	lines := []string{fmt.Sprintf("%s, with priority %s (share %d)", own.Describe(), own.Priority, shares[own.Priority])}
+	if ahead > 0 {
+		lines = append(lines, "behind "+count(ahead, "key")+" of the same namespace and priority")
+	}
+	if len(namespaces) > 0 {
+		lines = append(lines, "beside "+count(len(namespaces), "other namespace")+" of the same priority")
+	}
+	for priority := controller.High; priority >= controller.Low; priority-- {
+		if n := priorities[priority]; n > 0 {
+			lines = append(lines, fmt.Sprintf("beside %s with priority %s (share %d)", count(n, "key"), priority, shares[priority]))
+		}
+	}
+	if len(running) > 0 {
+		lines = append(lines, "the workers are held by "+describeRunning(running))
+	}
+	if u := recentUsage(recent, running, func(cache.ObjectName) bool { return true }); len(u.Namespaces) > 0 {
+		top := u.Namespaces[0]
+		lines = append(lines, fmt.Sprintf("%s had %d%% of the worker time in the last %s", top.Name, top.Percent, round(u.Period)))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// describeRunning names the three keys that have been running longest.
+func describeRunning(running []controller.Entry) string {
+	slices.SortFunc(running, func(a, b controller.Entry) int { return a.Since.Compare(b.Since) })
+	var names []string
+	for _, e := range running[:min(len(running), 3)] {
+		names = append(names, fmt.Sprintf("%s (%s)", status.Sanitize(e.Key.String()), round(time.Since(e.Since))))
+	}
+	if more := len(running) - len(names); more > 0 {
+		names = append(names, fmt.Sprint(more, " more"))
+	}
+	return strings.Join(names, ", ")
+}
+
+// count returns "1 key" or "2 keys".
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
