@@ -52,9 +52,9 @@ verify: ## golangci-lint, vet for macOS, logging, imports, go.mod, generated fil
 generate: ## deepcopy, clientset, apply configurations, CRDs
 	hack/goenv.sh hack/update-codegen.sh
 
-.PHONY: queue-plot
-queue-plot: ## draw docs/queue.png: recovery after an outage, beside client-go
-	go test -C hack/controller-runtime -count=1 -vet=off -v ./recovery -plot "$(CURDIR)/docs/queue.png"
+.PHONY: simulate
+simulate: ## run a workload on the queue and on client-go's, on a fake clock; ARGS=-h lists the flags
+	@hack/goenv.sh go build -C hack/simulate -ldflags=-w -o ../../bin/ . && bin/simulate $(ARGS)
 
 .PHONY: up
 up: ## start a control plane in .run/ and leave it running

@@ -18,7 +18,7 @@ hack/goenv.sh go build -C hack/tools -o ../../bin/ gotest.tools/gotestsum || exi
 # test cache, which does not know the sources of the programs that tests build. "make verify" runs vet.
 events() {
   local module status=0
-  for module in . hack/system hack/controller-runtime docs/examples; do
+  for module in . hack/system hack/controller-runtime hack/simulate docs/examples; do
     go test -C "$module" -json -count=1 -vet=off -timeout 30m -parallel 8 ./... "$@" || status=1
   done
   return $status

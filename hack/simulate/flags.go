@@ -1,0 +1,236 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+)
+
+const usage = `Runs a workload on Steadwatch's queue and on client-go's, on a fake clock.
+
+  make simulate ARGS="--keys count=1000,takes=5ms --keys count=10,takes=30s,failing,namespace=b --workers 8"
+
+All keys are enqueued at the start, in random order. Each --keys adds a group of them, with these fields:
+
+  count=N            how many keys (required)
+  takes=5ms          how long a reconcile takes
+  namespace=default  their namespace
+  namespaces=1       spread them over this many namespaces
+  priority=low       with which they are enqueued: low as after a restart, normal as after a change to a
+                     dependency, or high as new objects
+  every=DURATION     a successful reconcile returns this as RequeueAfter
+  failing            every reconcile fails
+  outage=DURATION    reconciles fail for this long from the start
+  failure-takes=...  how long a failing reconcile takes (default: as long as any other)
+  retry-after=...    the delay that the error asks for, with controller.RetryAfter
+
+Meanwhile users edit objects in the namespaces of the first group. client-go's queue has the same workers and timeout,
+and its default rate limiter.
+`
+
+// settingFlags are the manager's own, so that what works in a simulation can be copied to a Deployment.
+var settingFlags = []string{"workers", "reconcile-timeout", "retry-base-delay", "retry-max-delay",
+	"queue-share-high", "queue-share-normal", "queue-share-low"}
+
+// These limits keep a mistyped value from using up the memory.
+const (
+	maxKeys     = 1_000_000
+	maxWorkers  = 10_000
+	maxDuration = 24 * time.Hour
+	minTakes    = time.Millisecond
+)
+
+type config struct {
+	groups       []group
+	settings     *manager.Options
+	duration     time.Duration
+	editInterval time.Duration
+	editTakes    time.Duration
+	seed         uint64
+	plotFile     string
+}
+
+// group describes keys that behave alike. usage explains the fields.
+type group struct {
+	flag string // from which it was parsed
+
+	count, namespaces int
+	namespace         string
+	priority          controller.Priority
+	takes, every      time.Duration
+
+	failing                          bool
+	outage, failureTakes, retryAfter time.Duration
+}
+
+// parseFlags returns flag.ErrHelp after it has written the usage to out.
+func parseFlags(args []string, out io.Writer) (*config, error) {
+	c, flags := &config{}, flag.NewFlagSet("simulate", flag.ContinueOnError)
+	var keys []string
+	flags.Func("keys", "a group of keys, as `field=value,...`; may be repeated", func(value string) error {
+		keys = append(keys, value)
+		return nil
+	})
+	flags.DurationVar(&c.duration, "duration", 30*time.Minute, "how much time to simulate")
+	flags.DurationVar(&c.editInterval, "edit-interval", 10*time.Second, "there is one edit at a random time in each such interval (0: none)")
+	flags.DurationVar(&c.editTakes, "edit-takes", 5*time.Millisecond, "how long the reconcile of an edit takes")
+	flags.Uint64Var(&c.seed, "seed", 1, "for the order of the keys and the times of the edits; the jitter of retries varies all the same")
+	flags.StringVar(&c.plotFile, "plot", "", "also draw the results into this .png or .svg `file`")
+
+	managerFlags := new(flag.FlagSet)
+	c.settings = manager.NewOptions("simulate", managerFlags)
+	for _, name := range settingFlags {
+		f := managerFlags.Lookup(name)
+		flags.Var(f.Value, name, f.Usage+"; also a flag of the manager")
+	}
+
+	flags.SetOutput(io.Discard) // or else the usage would bury an error
+	switch err := flags.Parse(args); {
+	case errors.Is(err, flag.ErrHelp):
+		fmt.Fprintln(out, usage)
+		flags.SetOutput(out)
+		flags.PrintDefaults()
+		return nil, err
+	case err != nil:
+		return nil, fmt.Errorf("%w; -h lists the flags", err)
+	case flags.NArg() > 0:
+		return nil, fmt.Errorf("%q is not a flag: separate the fields of --keys by commas, without spaces", flags.Arg(0))
+	}
+
+	for _, value := range keys {
+		g, err := parseGroup(value)
+		if err != nil {
+			return nil, fmt.Errorf("--keys %s: %w", value, err)
+		}
+		c.groups = append(c.groups, g)
+	}
+	return c, c.validate()
+}
+
+func (c *config) validate() error {
+	switch {
+	case len(c.groups) == 0:
+		return errors.New("--keys: want at least one group, such as --keys count=1000,takes=5ms; -h explains the fields")
+	case c.keyCount() > maxKeys:
+		return fmt.Errorf("--keys: want at most %d keys in all groups together", maxKeys)
+	case c.settings.Workers > maxWorkers:
+		return fmt.Errorf("--workers: want at most %d", maxWorkers)
+	case c.duration < time.Second || c.duration > maxDuration:
+		return fmt.Errorf("--duration=%s: want 1s to %s", c.duration, maxDuration)
+	case c.editInterval != 0 && c.editInterval < 100*time.Millisecond:
+		return fmt.Errorf("--edit-interval=%s: want at least 100ms, or 0 for no edits", c.editInterval)
+	case c.editTakes < minTakes:
+		return fmt.Errorf("--edit-takes=%s: want at least %s", c.editTakes, minTakes)
+	}
+	for _, g := range c.groups {
+		if g.outage >= c.duration {
+			return fmt.Errorf("--keys %s: the outage does not end within --duration=%s: raise that", g.flag, c.duration)
+		}
+	}
+	if c.plotFile != "" {
+		if !slices.Contains([]string{".png", ".svg"}, filepath.Ext(c.plotFile)) {
+			return fmt.Errorf("--plot=%s: want a name that ends in .png or .svg", c.plotFile)
+		}
+		if _, err := os.Stat(filepath.Dir(c.plotFile)); err != nil {
+			return fmt.Errorf("--plot=%s: want a directory that exists: %w", c.plotFile, err)
+		}
+	}
+	return c.settings.Validate()
+}
+
+func (c *config) keyCount() (count int) {
+	for _, g := range c.groups {
+		count += g.count
+	}
+	return count
+}
+
+func parseGroup(value string) (group, error) {
+	g := group{flag: value, takes: 5 * time.Millisecond, namespace: "default", namespaces: 1}
+	for field := range strings.SplitSeq(value, ",") {
+		if err := g.set(field); err != nil {
+			return g, fmt.Errorf("%q: %w", field, err)
+		}
+	}
+	switch fails := g.failing || g.outage > 0; {
+	case g.count == 0:
+		return g, errors.New("want count=N")
+	case g.failing && g.outage > 0:
+		return g, errors.New("want either failing, which never ends, or outage")
+	case g.failing && g.every > 0:
+		return g, errors.New("every applies only after a success: remove it, or replace failing by outage")
+	case !fails && (g.failureTakes > 0 || g.retryAfter > 0):
+		return g, errors.New("failure-takes and retry-after apply only to failures: add failing or outage")
+	}
+	if g.failureTakes == 0 {
+		g.failureTakes = g.takes
+	}
+	return g, nil
+}
+
+// set parses one field of --keys.
+func (g *group) set(field string) (err error) {
+	switch name, value, hasValue := strings.Cut(field, "="); name {
+	case "count":
+		g.count, err = parseCount(value)
+	case "takes":
+		g.takes, err = parseDuration(value)
+	case "namespace":
+		g.namespace = value
+	case "namespaces":
+		g.namespaces, err = parseCount(value)
+	case "priority":
+		g.priority, err = parsePriority(value)
+	case "every":
+		g.every, err = parseDuration(value)
+	case "failing":
+		if hasValue {
+			return errors.New("want failing without a value")
+		}
+		g.failing = true
+	case "outage":
+		g.outage, err = parseDuration(value)
+	case "failure-takes":
+		g.failureTakes, err = parseDuration(value)
+	case "retry-after":
+		g.retryAfter, err = parseDuration(value)
+	default:
+		return errors.New("want one of count, takes, namespace, namespaces, priority, every, failing, outage, failure-takes, retry-after")
+	}
+	return err
+}
+
+func parseCount(value string) (int, error) {
+	n, err := strconv.Atoi(value)
+	if err != nil || n < 1 || n > maxKeys {
+		return 0, fmt.Errorf("want a number from 1 to %d", maxKeys)
+	}
+	return n, nil
+}
+
+func parseDuration(value string) (time.Duration, error) {
+	d, err := time.ParseDuration(value)
+	if err != nil || d < minTakes {
+		return 0, fmt.Errorf("want a duration of at least %s, with a unit, such as 30s", minTakes)
+	}
+	return d, nil
+}
+
+func parsePriority(value string) (controller.Priority, error) {
+	for _, p := range []controller.Priority{controller.Low, controller.Normal, controller.High} {
+		if strings.EqualFold(value, p.String()) {
+			return p, nil
+		}
+	}
+	return 0, errors.New("want low, normal or high")
+}
