@@ -35,7 +35,7 @@ All keys are enqueued at the start, in random order. Each --keys adds a group of
   retry-after=...    the delay that the error asks for, with controller.RetryAfter
 
 Meanwhile users edit objects in the namespaces of the first group. client-go's queue has the same workers and timeout,
-and its default rate limiter.
+and its default rate limiter. A million reconciles take up to half a minute to simulate.
 `
 
 // settingFlags are the manager's own, so that what works in a simulation can be copied to a Deployment.
@@ -129,6 +129,8 @@ func (c *config) validate() error {
 		return fmt.Errorf("--duration=%s: want 1s to %s", c.duration, maxDuration)
 	case c.editInterval != 0 && c.editInterval < 100*time.Millisecond:
 		return fmt.Errorf("--edit-interval=%s: want at least 100ms, or 0 for no edits", c.editInterval)
+	case c.settings.ReconcileTimeout < minTakes:
+		return fmt.Errorf("--reconcile-timeout=%s: want at least %s", c.settings.ReconcileTimeout, minTakes)
 	case c.editTakes < minTakes:
 		return fmt.Errorf("--edit-takes=%s: want at least %s", c.editTakes, minTakes)
 	}
@@ -165,6 +167,8 @@ func parseGroup(value string) (group, error) {
 	switch fails := g.failing || g.outage > 0; {
 	case g.count == 0:
 		return g, errors.New("want count=N")
+	case g.outage > 0 && g.outage < time.Second:
+		return g, errors.New("want an outage of at least 1s")
 	case g.failing && g.outage > 0:
 		return g, errors.New("want either failing, which never ends, or outage")
 	case g.failing && g.every > 0:

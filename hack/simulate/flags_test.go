@@ -25,6 +25,8 @@ func TestInvalidFlagsGetOneErrorThatNamesThem(t *testing.T) {
 		{"--keys count=1,failing,every=1m", "every applies only after a success"},
 		{"--keys count=1,retry-after=1m", "add failing or outage"},
 		{"--keys count=1,outage=1h", "the outage does not end within --duration=30m0s"},
+		{"--keys count=1,outage=10ms", "want an outage of at least 1s"},
+		{"--keys count=1 --reconcile-timeout 1ns", "--reconcile-timeout=1ns: want at least 1ms"},
 		{"--keys count=1 --duration 0", "--duration=0s: want 1s to 24h"},
 		{"--keys count=1 --edit-interval -1s", "--edit-interval=-1s: want at least 100ms"},
 		{"--keys count=1 --edit-takes 0", "--edit-takes=0s: want at least 1ms"},

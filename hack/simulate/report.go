@@ -52,7 +52,7 @@ func groupRows(c *config, index int) (rows []row) {
 	}
 	add("reconciles", func(r groupResult) string { return fmt.Sprint(sum(r.reconciles)) })
 	if g.failing || g.outage > 0 {
-		seconds := max(int(cmp.Or(g.outage, c.duration)/time.Second), 1)
+		seconds := int(cmp.Or(g.outage, c.duration) / time.Second)
 		add("calls per second while failing, mean", func(r groupResult) string {
 			return fmt.Sprintf("%.1f", float64(sum(r.reconciles[:seconds]))/float64(seconds))
 		})

@@ -25,7 +25,7 @@ type Entry struct {
 	Key      cache.ObjectName
 	State    State
 	Since    time.Time // when it entered the State, or moved to a higher Priority
-	Due      time.Time // when a Delayed key is enqueued at the latest, or the deadline of a Processing one
+	Due      time.Time // when a Delayed key is enqueued, or the deadline of a Processing one
 	Priority Priority  // with which it was last enqueued
 	Last     Outcome   // of its latest reconcile
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 )
 
 // TerminalError marks an error that no retry can fix, such as an invalid spec. The key counts as failing, but only
@@ -42,8 +43,8 @@ func allJoined(err error, matches func(error) bool) bool {
 // counts as failing, and is requeued after delay or its backoff, whichever is longer. The rate limiter's cap does not
 // apply to delay. Of joined errors the longest delay applies. RetryAfter(nil, delay) is nil.
 //
-// An event still enqueues the key at once. If that reconcile fails too, the retry that was already scheduled stays,
-// because client-go's workqueue cannot postpone one.
+// An event still enqueues the key at once. A retry or RequeueAfter that was scheduled before that event stays, even
+// if it is earlier than the new delay, because client-go's workqueue cannot postpone one.
 //
 // An error of the API server that suggests a delay, such as 429 Too Many Requests, needs no marking.
 func RetryAfter(err error, delay time.Duration) error {
@@ -74,6 +75,8 @@ func retryDelay(err error) (delay time.Duration) {
 		for _, inner := range err.Unwrap() {
 			delay = max(delay, retryDelay(inner))
 		}
+	case utilerrors.Aggregate:
+		return retryDelay(errors.Join(err.Errors()...))
 	}
 	return delay
 }

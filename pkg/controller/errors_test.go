@@ -10,6 +10,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
 )
@@ -85,6 +86,7 @@ func TestRetryAfterLengthensTheBackoff(t *testing.T) {
 		{"negative", RetryAfter(errDown, -time.Hour), Delayed, backoff},
 		{"wrapped", fmt.Errorf("bill: %w", RetryAfter(errDown, time.Minute)), Delayed, time.Minute},
 		{"joined", errors.Join(errDown, RetryAfter(errDown, time.Minute), RetryAfter(errDown, time.Hour)), Delayed, time.Hour},
+		{"in an Aggregate", utilerrors.NewAggregate([]error{errDown, RetryAfter(errDown, time.Hour)}), Delayed, time.Hour},
 		{"nested", RetryAfter(RetryAfter(errDown, time.Hour), time.Minute), Delayed, time.Hour},
 		{"suggested by the API server", fmt.Errorf("evict: %w", apierrors.NewTooManyRequests("", 60)), Delayed, time.Minute},
 		{"within a terminal error", TerminalError(RetryAfter(errDown, time.Minute)), Idle, 0},
@@ -130,6 +132,22 @@ func TestRetryAfterSparesTheDependencyButNotFromAnEvent(t *testing.T) {
 		synctest.Wait()
 		if got := len(q.Recent()); got != 11 {
 			t.Errorf("got %d calls after an event, want 11", got)
+		}
+	})
+}
+
+func TestEntryShowsAnEarlierRequeueThatIsStillDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, start := newQueue(t, Options{}), time.Now()
+		q.AddAfter(key("a", "web"), 10*time.Second)
+		q.Add(key("a", "web"))
+
+		q.ProcessNextItem(t.Context(), returning(RetryAfter(errDown, time.Minute)))
+
+		due := q.Entries()[0].Due
+		q.Get()
+		if !time.Now().Equal(due) {
+			t.Errorf("the key was due after %s, but was requeued after %s", due.Sub(start), time.Since(start))
 		}
 	})
 }

@@ -87,7 +87,7 @@ func (q *fairQueue) push(i *item, now time.Time) {
 	q.chargeRunning(now)
 	l := &q.levels[i.Priority]
 	if l.queued == 0 {
-		l.charged = max(l.charged, q.virtualTime())
+		q.catchUp(i.Priority)
 	}
 	f := l.flows[i.Key.Namespace]
 	if f == nil {
@@ -103,9 +103,18 @@ func (q *fairQueue) push(i *item, now time.Time) {
 	l.queued++
 }
 
-// virtualTime is what a level catches up to. That is the least charged one that waits, so that an edit is next. If none
-// waits, nobody has been held up, and all start even.
-func (q *fairQueue) virtualTime() float64 {
+// catchUp is called for a priority that had no key queued.
+func (q *fairQueue) catchUp(priority Priority) {
+	l, least := &q.levels[priority], q.leastCharged()
+	l.charged = max(l.charged, least)
+	if priority == High { // an edit must not pay for earlier ones that hung; the rest of the debt keeps others from starving
+		l.charged = min(l.charged, least+deposit/l.share)
+	}
+}
+
+// leastCharged returns the lowest charge of a level that waits. If none does, nobody has been held up, and so it returns
+// the highest, from which all start even.
+func (q *fairQueue) leastCharged() float64 {
 	if q.len() == 0 {
 		return max(q.levels[Low].charged, q.levels[Normal].charged, q.levels[High].charged)
 	}
@@ -131,7 +140,7 @@ func (q *fairQueue) pop(now time.Time) *item {
 	l := q.nextLevel()
 	f := l.waiting[0]
 	i := f.keys.Front().Value.(*item)
-	l.virtualTime = max(l.virtualTime, f.charged)
+	l.virtualTime = max(l.virtualTime, f.charged) // f gets more than an equal part if others have no use for theirs
 	f.dequeue(i)
 
 	q.running = append(q.running, f)
@@ -181,9 +190,11 @@ func (q *fairQueue) chargeRunning(now time.Time) {
 func (f *flow) charge(seconds float64) {
 	l := f.level
 	l.charged += seconds / l.share
-	l.virtualTime += seconds / float64(len(l.flows))
-	f.charged += seconds
-	f.reorder()
+	if l.queued > 0 { // or else no namespace is held up
+		l.virtualTime += seconds / float64(len(l.flows))
+		f.charged += seconds
+		f.reorder()
+	}
 }
 
 // reorder must be called after the rank of f has changed.

@@ -92,9 +92,9 @@ func TestHangingKeysLeaveWorkersToOthers(t *testing.T) {
 		hangingNamespace  string
 		healthyNamespaces int
 	}{
-		{"of another namespace", Low, Low, "hanging", 1},
-		{"of many other namespaces", Low, Low, "hanging", 20},
-		{"of a higher priority", Low, Normal, "0", 1},
+		{"to another namespace", Low, Low, "hanging", 1},
+		{"to many other namespaces", Low, Low, "hanging", 20},
+		{"to a higher priority", Low, Normal, "0", 1},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -149,6 +149,171 @@ func TestIdleTimeIsNeitherSavedNorOwed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// In each case some keys are taken and held, as by workers that hang. One more worker serves the keys that are queued later.
+func TestWhoIsNextAfterKeysHaveHung(t *testing.T) {
+	type keys struct {
+		namespace string
+		priority  Priority
+		count     int
+	}
+	tests := []struct {
+		name           string
+		hanging        []keys         // for 10 minutes
+		waiting, later []keys         // during that time, and after it
+		want           map[string]int // the namespaces of the first 20 keys of one second
+	}{
+		{
+			name:    "an edit does not pay for the new objects that have hung",
+			hanging: []keys{{"new", High, 4}}, waiting: []keys{{"backlog", Normal, 100}}, later: []keys{{"edit", High, 1}},
+			want: map[string]int{"edit": 1, "backlog": 19},
+		},
+		{
+			name:    "an edit overtakes a priority that has waited long",
+			hanging: []keys{{"slow", Low, 4}}, waiting: []keys{{"slow", Low, 100}, {"backlog", Normal, 100}}, later: []keys{{"edit", High, 1}},
+			want: map[string]int{"edit": 1, "backlog": 19},
+		},
+		{
+			name:    "Low pays for the time in which it has held up Normal",
+			hanging: []keys{{"slow", Low, 4}}, waiting: []keys{{"backlog", Normal, 100}}, later: []keys{{"slow", Low, 100}},
+			want: map[string]int{"backlog": 20},
+		},
+		{
+			name:    "Low does not pay for the time before Normal arrives",
+			hanging: []keys{{"slow", Low, 1}}, waiting: []keys{{"slow", Low, 100}}, later: []keys{{"backlog", Normal, 100}},
+			want: map[string]int{"backlog": 16, "slow": 4},
+		},
+		{
+			name:    "a namespace pays for the time in which it has held up another",
+			hanging: []keys{{"a", Low, 4}}, waiting: []keys{{"b", Low, 100}}, later: []keys{{"a", Low, 100}},
+			want: map[string]int{"b": 20},
+		},
+		{
+			name:    "a namespace does not pay while nobody waits",
+			hanging: []keys{{"a", Low, 5}, {"b", Low, 1}}, later: []keys{{"a", Low, 100}, {"c", Low, 100}},
+			want: map[string]int{"a": 10, "c": 10},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, names := newQueue(t, Options{}), 0
+				add := func(groups []keys) {
+					for _, g := range groups {
+						for range g.count {
+							names++
+							q.AddWithPriority(key(g.namespace, strconv.Itoa(names)), g.priority)
+						}
+					}
+				}
+				add(test.hanging)
+				held := getAll(q)
+				add(test.waiting)
+				time.Sleep(10 * time.Minute)
+				add(test.later)
+				for _, k := range held {
+					q.Done(k)
+				}
+
+				got := map[string]int{}
+				for range 20 {
+					k, _ := q.Get()
+					got[k.Namespace]++
+					time.Sleep(time.Second)
+					q.Done(k)
+				}
+
+				if diff := cmp.Diff(test.want, got); diff != "" {
+					t.Errorf("keys by namespace (-want +got):\n%s", diff)
+				}
+			})
+		})
+	}
+}
+
+// One key hangs, so its namespace uses one worker of eight, and another has had the other seven.
+func TestNewNamespaceGetsNoCreditForWhatOthersHaveLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var add addFunc
+		var old, fresh atomic.Int32
+		add = withOwnLoop(t, 8, func(_ context.Context, k cache.ObjectName) (Result, error) {
+			switch k.Namespace {
+			case "hanging":
+				<-t.Context().Done()
+			case "old":
+				old.Add(1)
+			case "new":
+				fresh.Add(1)
+			}
+			time.Sleep(time.Second)
+			add(k, Low)
+			return Result{}, nil
+		})
+		add(key("hanging", "0"), Low)
+		for n := range 20 {
+			add(key("old", strconv.Itoa(n)), Low)
+		}
+		advance(5 * time.Minute)
+
+		old.Store(0)
+		for n := range 20 {
+			add(key("new", strconv.Itoa(n)), Low)
+		}
+		advance(time.Minute)
+
+		if old.Load() < 200 || fresh.Load() < 200 {
+			t.Errorf("got %d reconciles of the old namespace and %d of the new one, want about 210 of each", old.Load(), fresh.Load())
+		}
+	})
+}
+
+// Workers that become free at the same moment must not all go to whoever has been charged least.
+func TestKeysThatStartTogetherAreDividedByShares(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, Options{})
+		for n := range 20 {
+			q.AddWithPriority(key("high", strconv.Itoa(n)), High)
+			q.AddWithPriority(key("low", strconv.Itoa(n)), Low)
+		}
+		first, _ := q.Get()
+		time.Sleep(time.Second) // puts High ahead
+		q.Done(first)
+
+		got := map[string]int{}
+		for range 10 {
+			k, _ := q.Get()
+			got[k.Namespace]++
+		}
+
+		if diff := cmp.Diff(map[string]int{"high": 9, "low": 1}, got); diff != "" {
+			t.Errorf("running keys (-want +got):\n%s", diff)
+		}
+	})
+}
+
+func TestEditThatTriggersItselfStarvesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var add addFunc
+		converged := make(chan struct{}, 10)
+		add = withRun(t, 1, func(_ context.Context, k cache.ObjectName) (Result, error) {
+			time.Sleep(time.Second)
+			if k.Name == "edit" {
+				add(k, High)
+			} else {
+				converged <- struct{}{}
+			}
+			return Result{}, nil
+		})
+		add(key("a", "edit"), High)
+		for n := range 10 {
+			add(key("a", strconv.Itoa(n)), Low)
+		}
+
+		if got := await(t, converged, 10); got > 171*time.Second {
+			t.Errorf("ten keys of Low took %v, want at most 171s, which is a seventeenth of the worker", got)
+		}
+	})
 }
 
 func TestAbandonedReconcileIsNoLongerCharged(t *testing.T) {

@@ -107,7 +107,10 @@ func (t *tracker) Pop() cache.ObjectName {
 	defer t.mu.Unlock()
 	now := time.Now()
 	i := t.order.pop(now)
-	i.waited, i.Due = now.Sub(i.Since), time.Time{}
+	i.waited = now.Sub(i.Since)
+	if !i.Due.After(now) { // or else an event came first, and client-go still adds the key at that time
+		i.Due = time.Time{}
+	}
 	i.enter(Processing, now)
 	return i.Key
 }

@@ -125,11 +125,9 @@ var controlCharacters = regexp.MustCompile(`[^\P{C}\n\t]+`)
 // process reconciles a key. It is the only place that decides whether the key is requeued.
 func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) {
 	start, writes := time.Now(), &writeLog{namespace: key.Namespace}
-	resultType, result := q.call(context.WithValue(ctx, writeLogKey{}, writes), key, reconcile)
-	o := Outcome{Key: key, StartTime: start, Duration: time.Since(start), Writes: writes.list()}
-	o.Result, o.Reason = resultType, result.Reason
+	o, requeueAfter := q.call(context.WithValue(ctx, writeLogKey{}, writes), key, reconcile)
+	o.Key, o.StartTime, o.Duration, o.Writes = key, start, time.Since(start), writes.list()
 	if o.failed() {
-		o.RetryAfter = result.RequeueAfter
 		o.Reason = fmt.Sprintf("%.*s", maxErrorLength, o.Reason)
 		printable := errors.New(controlCharacters.ReplaceAllStringFunc(o.Reason, strconv.Quote))
 		klog.FromContext(ctx).Error(printable, "Reconcile failed", "result", o.Result, "duration", o.Duration)
@@ -146,30 +144,32 @@ func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile Rec
 		q.Forget(key)
 	case ResultRequeueAfter:
 		q.Forget(key)
-		q.AddAfter(key, result.RequeueAfter)
+		q.AddAfter(key, requeueAfter)
 	default:
 		q.AddAfter(key, max(q.Options.RateLimiter.When(key), o.RetryAfter))
 	}
 }
 
-// call calls reconcile with a deadline. After a failure, the Result has the error's text and the delay that it asks for.
-// The error itself does not leave this function, because its methods can panic too, as those of a nil pointer do.
-func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) (t ResultType, result Result) {
+// call calls reconcile with a deadline, and returns the Result, Reason and RetryAfter of its Outcome. The error itself
+// does not leave this function, because its methods can panic too, as those of a nil pointer do.
+func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) (o Outcome, requeueAfter time.Duration) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), q.Options.ReconcileTimeout)
 	defer cancel()
 	defer func() {
 		if p := recover(); p != nil {
-			t, result.Reason = ResultPanic, fmt.Sprintf("panic: %v\n%s", p, debug.Stack())
+			o = Outcome{Result: ResultPanic, Reason: fmt.Sprintf("panic: %v\n%s", p, debug.Stack())}
 		}
 	}()
 	result, err := reconcile(ctx, key)
 	switch {
 	case err == nil && result.RequeueAfter > 0:
-		return ResultRequeueAfter, result
+		return Outcome{Result: ResultRequeueAfter, Reason: result.Reason}, result.RequeueAfter
 	case err == nil:
-		return ResultSuccess, result
-	case ctx.Err() != nil:
-		return ResultTimeout, Result{Reason: "reconcile timed out: " + err.Error(), RequeueAfter: retryDelay(err)}
+		return Outcome{Result: ResultSuccess, Reason: result.Reason}, 0
 	}
-	return classify(err), Result{Reason: err.Error(), RequeueAfter: retryDelay(err)}
+	o = Outcome{Result: classify(err), Reason: err.Error(), RetryAfter: retryDelay(err)}
+	if ctx.Err() != nil {
+		o.Result, o.Reason = ResultTimeout, "reconcile timed out: "+o.Reason
+	}
+	return o, 0
 }

@@ -374,7 +374,7 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 ✓ leader      this process is the leader
 ✓ watch       webapps 5s ago
 ✓ cache       resourceVersion 5
-✓ queue       requeued in 59s, or on the next event
+✓ queue       requeued in 55s, or on the next event
 • worker      failing for 5s, attempts: 5
               TIME error in 0s
               TIME error in 0s
