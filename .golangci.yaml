@@ -82,6 +82,7 @@ linters:
           - ${config-path}/cmd/**
           - ${config-path}/pkg/**
           - "!${config-path}/pkg/controller/manager/**"
+          - "!${config-path}/pkg/informer/metrics/**"
           deny:
           - pkg: github.com/prometheus/client_golang
-            desc: only the manager imports it, so that an embedder can use another metrics library
+            desc: only the manager and pkg/informer/metrics import it, so that an embedder can use another metrics library

@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/sharding"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
@@ -267,6 +268,29 @@ func testShardSelector(f *fixture, serverFilters bool) {
 }
 
 // A generated factory's lister returns what it does without us, and an Update of a cached object loses nothing.
+func TestIntoAFactoryForOneNamespaceAndLabel(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.createLabeledConfigMaps(1, map[string]string{"test": f.ns})
+	f.createConfigMaps(1, "without the label")
+	newFixture(t, f.control).createLabeledConfigMaps(1, map[string]string{"test": f.ns})
+	_, err := f.kube.CoreV1().Namespaces().Patch(t.Context(), f.ns, types.MergePatchType,
+		fmt.Appendf(nil, `{"metadata": {"labels": {"test": %q}}}`, f.ns), metav1.PatchOptions{})
+	f.must(err)
+	factory := informers.NewSharedInformerFactoryWithOptions(f.kube, 0, informers.WithNamespace(f.ns),
+		informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.LabelSelector = "test=" + f.ns }))
+
+	f.must(informer.Into(factory, f.control.Config(), &corev1.ConfigMap{}, configMaps, informer.Options{}))
+	f.must(informer.Into(factory, f.control.Config(), &corev1.Namespace{}, corev1.SchemeGroupVersion.WithResource("namespaces"),
+		informer.Options{Namespace: f.ns}))
+	factory.Start(t.Context().Done())
+
+	for _, i := range []cache.SharedIndexInformer{factory.Core().V1().ConfigMaps().Informer(), factory.Core().V1().Namespaces().Informer()} {
+		poll.Eventually(t, fmt.Sprint("the sync of ", i), i.(*informer.Informer).SyncError)
+		f.check(fmt.Sprint("the number of ", i), equal(len(i.GetStore().List()), 1))
+	}
+}
+
 func TestGeneratedFactory(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))

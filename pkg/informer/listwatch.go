@@ -112,6 +112,7 @@ func (l *listWatch) handleWatchError(ctx context.Context, err error) (watch.Inte
 	l.tracker.RecordFailedWatch()
 	switch {
 	case errors.Is(err, apiserver.ErrNoResponse): // like any other silent watch
+		l.tracker.RecordSilentWatch(ctx)
 		return watch.NewEmptyWatch(), nil
 	case errors.Is(err, apiserver.ErrCannotConnect): // lists may work, and etcd may have been restored during a long outage
 		return nil, staleness.ErrNeedsRelist
@@ -160,6 +161,9 @@ func (d *eventDecoder) Close() {
 	case d.ctx.Err() != nil: // this process has ended it
 	case worked:
 		d.source.tracker.RecordWorkingWatch()
+	case d.watch.WasSilent():
+		d.source.tracker.RecordSilentWatch(d.ctx)
+		d.source.tracker.RecordFailedWatch()
 	default:
 		d.source.tracker.RecordFailedWatch()
 	}

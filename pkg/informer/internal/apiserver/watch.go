@@ -63,7 +63,7 @@ func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout tim
 			return nil, err
 		}
 		onError(err)
-		if w.wasSilent() {
+		if w.WasSilent() {
 			return nil, ErrNoResponse
 		}
 		if isAPIError(err) || !sleep(ctx, wait.Jitter(delay, 1)) {
@@ -93,11 +93,12 @@ func (w *Watch) Next() (watch.EventType, wire.Raw, error) {
 func (w *Watch) Close() (worked bool) {
 	w.body.Close()
 	w.connection.openWatches.Add(-1)
-	return !w.wasSilent() && (w.delivered.Load() || time.Since(w.start) >= minWatchDuration)
+	return !w.WasSilent() && (w.delivered.Load() || time.Since(w.start) >= minWatchDuration)
 }
 
-// wasSilent is also true if another watch was: closing their connection has ended this one before it could tell.
-func (w *Watch) wasSilent() bool {
+// WasSilent reports whether the idle timeout has ended the watch. It is also true if that of another watch has closed their
+// connection, before this one could tell.
+func (w *Watch) WasSilent() bool {
 	own, silent := w.idle.conn.Load(), w.connection.silentConn.Load()
 	return w.idle.expired.Load() || own != nil && silent != nil && *own == *silent
 }

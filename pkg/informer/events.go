@@ -1,0 +1,86 @@
+package informer
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
+)
+
+// client-go's EventRecorder is not used here. It would report an object once for each replica and start, and never again
+// after that Event has expired, which by default takes an hour.
+const (
+	eventPollInterval   = 2 * time.Second  // how often the store is asked for undecodable objects
+	eventRepeatInterval = 15 * time.Minute // how often an Event is created, in case it has expired
+	eventRetryInterval  = time.Minute      // after a failure
+)
+
+// runEvents keeps a Warning Event on each undecodable object, until ctx is canceled.
+func (i *Informer) runEvents(ctx context.Context, source string) {
+	config := rest.CopyConfig(i.spec.config)
+	config.Timeout = time.Minute
+	client, err := coreclient.NewForConfig(config)
+	if err != nil {
+		klog.FromContext(ctx).Error(err, "Cannot create a client for Events")
+		return
+	}
+
+	var due map[string]time.Time // by the name of the Event
+	wait.UntilWithContext(ctx, func(ctx context.Context) {
+		previous := due
+		due = map[string]time.Time{}
+		for _, u := range i.undecodable() {
+			event := i.newUndecodableEvent(u, source)
+			if due[event.Name] = previous[event.Name]; time.Now().Before(due[event.Name]) {
+				continue
+			}
+			_, err := client.Events(event.Namespace).Create(ctx, event, metav1.CreateOptions{})
+			switch {
+			case ctx.Err() != nil:
+				return
+			case err == nil, apierrors.IsAlreadyExists(err):
+				due[event.Name] = time.Now().Add(eventRepeatInterval)
+			default:
+				klog.FromContext(ctx).Error(err, "Cannot create an Event for an undecodable object", "object", klog.KObj(u))
+				due[event.Name] = time.Now().Add(eventRetryInterval)
+			}
+		}
+	}, eventPollInterval)
+}
+
+// newUndecodableEvent derives the Event's name from what it says, so that all replicas create the same one.
+func (i *Informer) newUndecodableEvent(u *UndecodableError, source string) *corev1.Event {
+	message := fmt.Sprintf("%v. To fix it: %s", u, u.Fix(i.String()))
+	hash := sha256.Sum256([]byte(source + "/" + string(u.UID) + "/" + message))
+	now := metav1.Now()
+	return &corev1.Event{
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: cmp.Or(u.Namespace, metav1.NamespaceDefault),
+			Name:      fmt.Sprintf("undecodable.%x", hash[:10]),
+		},
+		InvolvedObject: corev1.ObjectReference{
+			APIVersion:      i.Resource().GroupVersion().String(),
+			Kind:            cmp.Or(u.Kind, i.spec.objectType.Name()), // the items of a built-in list have no kind
+			Namespace:       u.Namespace,
+			Name:            u.Name,
+			UID:             u.UID,
+			ResourceVersion: u.ResourceVersion,
+		},
+		Type:           corev1.EventTypeWarning,
+		Reason:         "Undecodable",
+		Message:        message,
+		Source:         corev1.EventSource{Component: source},
+		FirstTimestamp: now,
+		LastTimestamp:  now,
+		Count:          1,
+	}
+}

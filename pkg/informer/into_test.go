@@ -1,0 +1,77 @@
+package informer
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/rest"
+)
+
+func TestIntoNeverCachesMoreThanTheFactoryWould(t *testing.T) {
+	type scope struct{ Namespace, Labels, Fields string }
+	tests := []struct {
+		name          string
+		factory, into scope
+		example       Object
+		want          scope
+		wantErr       string
+	}{
+		{name: "no restriction", example: &corev1.Pod{}},
+		{name: "those of the factory", example: &corev1.Pod{}, factory: scope{"a", "b=c", "d=e"}, want: scope{"a", "b=c", "d=e"}},
+		{name: "those of the options", example: &corev1.Pod{}, into: scope{"a", "b=c", "d=e"}, want: scope{"a", "b=c", "d=e"}},
+		{
+			name: "both", example: &corev1.Pod{},
+			factory: scope{"a", "b in (c, d)", "e=f"}, into: scope{"a", "!g", "h=i"}, want: scope{"a", "b in (c, d),!g", "e=f,h=i"},
+		},
+		{name: "a cluster-scoped kind", example: &corev1.Node{}, factory: scope{"a", "b=c", ""}, want: scope{"", "b=c", ""}},
+		{name: "a cluster-scoped kind with the namespace repeated", example: &corev1.Namespace{}, factory: scope{Namespace: "a"}, into: scope{Namespace: "a"}},
+		{
+			name: "two namespaces", example: &corev1.Pod{}, factory: scope{Namespace: "a"}, into: scope{Namespace: "b"},
+			wantErr: `the factory is for namespace "a", but Options.Namespace is "b": leave that out`,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			factory := informers.NewSharedInformerFactoryWithOptions(nil, 0, informers.WithNamespace(test.factory.Namespace),
+				informers.WithTweakListOptions(func(o *metav1.ListOptions) {
+					o.LabelSelector, o.FieldSelector = test.factory.Labels, test.factory.Fields
+				}))
+			o := Options{Namespace: test.into.Namespace, LabelSelector: test.into.Labels, FieldSelector: test.into.Fields}
+
+			err := Into(factory, &rest.Config{}, test.example, configMaps, o) // which resource does not matter here
+
+			if test.wantErr != "" || err != nil {
+				if err == nil || test.wantErr == "" || !strings.Contains(err.Error(), test.wantErr) {
+					t.Errorf("got the error %v, want %q", err, test.wantErr)
+				}
+				return
+			}
+			got := factory.InformerFor(test.example, nil).(*Informer).Options()
+			if diff := cmp.Diff(test.want, scope{got.Namespace, got.LabelSelector, got.FieldSelector}); diff != "" {
+				t.Errorf("scope (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestIntoFailsIfItCannotTakeOverTheScope(t *testing.T) {
+	type wrapper struct {
+		informers.SharedInformerFactory
+	}
+	sharded := informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.ShardSelector = "shardRange(object.metadata.uid, '0x0', '0x8')" })
+	for want, factory := range map[string]informers.SharedInformerFactory{
+		"selectors of a informer.wrapper are unknown":  wrapper{informers.NewSharedInformerFactory(nil, 0)},
+		"selectors of a *informer.wrapper are unknown": &wrapper{informers.NewSharedInformerFactory(nil, 0)},
+		"repeat it as Options.ShardSelector":           informers.NewSharedInformerFactoryWithOptions(nil, 0, sharded),
+	} {
+		err := Into(factory, &rest.Config{}, &corev1.ConfigMap{}, configMaps, Options{})
+
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got the error %v, want one with %q", err, want)
+		}
+	}
+}

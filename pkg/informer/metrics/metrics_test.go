@@ -1,0 +1,59 @@
+package metrics
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"testing"
+	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// The values of the metrics are tested in hack/controller-runtime, on a real API server.
+
+type unreachable struct{}
+
+func (unreachable) RoundTrip(*http.Request) (*http.Response, error) {
+	return nil, errors.New("unreachable")
+}
+
+// Two series with the same labels would fail the whole scrape.
+func TestInformersOfOneResourceGetSeriesOfTheirOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		monitor, registry := &informer.Monitor{}, prometheus.NewPedanticRegistry()
+		registry.MustRegister(NewCollector(monitor))
+		for _, namespace := range []string{"a", "b", "a", "a"} {
+			i, err := informer.New[*corev1.Service](&rest.Config{Transport: unreachable{}}, corev1.SchemeGroupVersion.WithResource("services"),
+				informer.Options{Monitor: monitor, Namespace: namespace})
+			if err != nil {
+				t.Fatal(err)
+			}
+			go i.RunWithContext(t.Context())
+		}
+		synctest.Wait()
+
+		families, err := registry.Gather()
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var got []string
+		for _, family := range families {
+			if family.GetName() == "steadwatch_informer_stale" {
+				for _, m := range family.Metric {
+					got = append(got, fmt.Sprint(m.Label[0].GetValue(), " in ", m.Label[1].GetValue(), ": ", m.Gauge.GetValue()))
+				}
+			}
+		}
+		want := []string{"services in a: 1", "services in b: 1", "services#2 in a: 1", "services#3 in a: 1"}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("stale caches (-want +got):\n%s", diff)
+		}
+	})
+}

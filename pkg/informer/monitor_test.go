@@ -1,0 +1,239 @@
+package informer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
+)
+
+func TestMonitorListsAnInformerWhileItRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		monitor := &Monitor{}
+		i := newTestInformer[*Widget](t, newFakeServer(t, always(widgetList(1))).config(), widgets, Options{Monitor: monitor})
+		wantListed := func(when string, want int) {
+			t.Helper()
+			synctest.Wait()
+			if got := len(monitor.Informers()); got != want {
+				t.Errorf("got %d informers %s, want %d", got, when, want)
+			}
+		}
+
+		wantListed("before the start", 0)
+		ctx, stop := context.WithCancel(t.Context())
+		go i.RunWithContext(ctx)
+		wantListed("after the start", 1)
+		stop()
+		wantListed("after the stop", 0)
+	})
+}
+
+func TestOnlyFaultsAreCountedAndLogged(t *testing.T) {
+	type counts struct{ SilentWatches, Logged, ForcedRelists int }
+	tests := map[string]struct {
+		fault func(*fakeServer)
+		want  counts
+	}{
+		"a quiet watch": {
+			fault: func(*fakeServer) { advance(time.Hour) },
+		},
+		"a watch that has expired": {
+			fault: (*fakeServer).expireWatch,
+		},
+		"a watch that goes silent": {
+			fault: func(s *fakeServer) { s.send(goSilent) },
+			want:  counts{SilentWatches: 1, Logged: 1},
+		},
+		"a watch that gets no response": {
+			fault: func(s *fakeServer) {
+				s.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+					s.intercept(nil)
+					<-r.Context().Done()
+					return true
+				})
+			},
+			want: counts{SilentWatches: 1, Logged: 1},
+		},
+		"two silent watches in a row": {
+			fault: func(s *fakeServer) { s.send(goSilent, goSilent) },
+			want:  counts{SilentWatches: 2, Logged: 2, ForcedRelists: 1},
+		},
+	}
+	for name, test := range tests {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, always(widgetList(1)))
+			i := newTestInformer[*Widget](t, server.config(), widgets, Options{})
+			logger := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true), ktesting.Verbosity(0)))
+			go i.RunWithContext(klog.NewContext(t.Context(), logger))
+			synctest.Wait()
+
+			test.fault(server)
+			advance(3 * idleTimeout)
+
+			status, log := i.Status(), logger.GetSink().(ktesting.Underlier).GetBuffer().String()
+			got := counts{status.SilentWatches, strings.Count(log, "Reopening a silent watch"), status.ForcedRelists}
+			if diff := cmp.Diff(test.want, got); diff != "" {
+				t.Errorf("counts (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestRelistAfterAMissedChangeIsCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, firstThen(widgetList(10), widgetList(11, widget("a", "u", 11, validSpec))))
+		i := startWidgetInformer(t, server.config(), Options{})
+
+		i.CheckConsistency()
+		advance(checkDuration)
+
+		if got := i.Status(); got.ForcedRelists != 1 || got.SilentWatches != 0 {
+			t.Errorf("got %d forced relists and %d silent watches, want 1 and 0", got.ForcedRelists, got.SilentWatches)
+		}
+	})
+}
+
+// eventServer is an interceptor that records the name of the object of each Event that is created.
+type eventServer struct {
+	recorder
+	forbidden atomic.Bool
+}
+
+func (s *eventServer) intercept(w http.ResponseWriter, r *http.Request) bool {
+	if r.Method != http.MethodPost {
+		return false
+	}
+	body, _ := io.ReadAll(r.Body)
+	event := &corev1.Event{}
+	if _, _, err := scheme.Codecs.UniversalDeserializer().Decode(body, nil, event); err != nil {
+		s.t.Errorf("got a body that is no Event: %v", err)
+	}
+	s.record(event.InvolvedObject.Name)
+	if s.forbidden.Load() {
+		w.WriteHeader(http.StatusForbidden)
+	} else {
+		fmt.Fprint(w, `{"apiVersion":"v1","kind":"Event"}`)
+	}
+	return true
+}
+
+// hack/controller-runtime tests what the Event says, on a real API server.
+func TestEventIsKeptOnAnObjectWhileItIsUndecodable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("listed", "u", 9, invalidSpec), widget("good", "v", 9, validSpec))))
+		events := &eventServer{recorder: recorder{t: t}}
+		server.intercept(events.intercept)
+		startWidgetInformer(t, server.config(), Options{Monitor: &Monitor{EventSource: "test"}, ConsistencyCheckInterval: 24 * time.Hour})
+		wantAfter := func(d time.Duration, want ...string) {
+			t.Helper()
+			advance(d)
+			events.want(want...)
+		}
+
+		wantAfter(eventPollInterval, "listed")
+		server.send(event("MODIFIED", widget("listed", "u", 11, invalidSpec)))
+		wantAfter(time.Minute) // the error is the same
+		wantAfter(eventRepeatInterval, "listed")
+
+		events.forbidden.Store(true)
+		server.send(event("MODIFIED", widget("listed", "u", 12, validSpec)), event("MODIFIED", widget("good", "v", 13, invalidSpec)))
+		wantAfter(10*time.Second, "good")
+		events.forbidden.Store(false)
+		wantAfter(eventRetryInterval, "good")
+
+		server.send(event("DELETED", widget("good", "v", 14, invalidSpec)))
+		wantAfter(2 * eventRepeatInterval)
+	})
+}
+
+func TestNoEventIsSentWithoutASource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("bad", "u", 9, invalidSpec))))
+		events := &eventServer{recorder: recorder{t: t}}
+		server.intercept(events.intercept)
+		startWidgetInformer(t, server.config(), Options{Monitor: &Monitor{}})
+
+		advance(time.Minute)
+
+		events.want()
+	})
+}
+
+func TestListErrorNamesAnObjectThatListOmits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("never-good", "u", 9, invalidSpec), widget("was-good", "v", 9, validSpec))))
+		monitor := &Monitor{}
+		startWidgetInformer(t, server.config(), Options{Monitor: monitor})
+		server.send(event("MODIFIED", widget("was-good", "v", 11, invalidSpec)))
+
+		const omitted = "the list of widgets.example.com lacks n/never-good, which is undecodable: /spec/timeout is"
+		for _, test := range []struct {
+			name, namespace string
+			selector        labels.Selector
+			want            string
+		}{
+			{"all namespaces", metav1.NamespaceAll, nil, omitted},
+			{"its namespace and labels", "n", labels.Everything(), omitted},
+			{"another namespace", "other", nil, ""},
+			{"other labels", "n", labels.SelectorFromSet(labels.Set{"a": "b"}), ""},
+		} {
+			err := monitor.ListError(widgets, test.namespace, test.selector)
+			if (err == nil) != (test.want == "") || err != nil && (!strings.HasPrefix(err.Error(), test.want) || !IsUndecodable(err)) {
+				t.Errorf("%s: got the error %v, want %q", test.name, err, test.want)
+			}
+		}
+
+		server.send(event("MODIFIED", widget("never-good", "u", 12, validSpec)))
+		if err := monitor.ListError(widgets, metav1.NamespaceAll, nil); err != nil {
+			t.Errorf("got the error %q, want none: List has a good version of each object", err)
+		}
+	})
+}
+
+func TestListErrorFailsForWhatIsNotCached(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, monitor := newFakeServer(t, always(widgetList(10))), &Monitor{}
+		server.intercept(respondWith(http.StatusNotFound, "", listRequest))
+		startWidgetInformer(t, server.config(), Options{Monitor: monitor, Namespace: "n"})
+
+		for want, err := range map[string]error{
+			"has not synced":                       monitor.ListError(widgets, "n", nil),
+			`namespace "other" is not watched`:     monitor.ListError(widgets, "other", nil),
+			"no informer of this Monitor runs for": monitor.ListError(configMaps, "n", nil),
+		} {
+			if err == nil || !strings.Contains(err.Error(), want) || apierrors.IsNotFound(err) {
+				t.Errorf("got the error %v, want one with %q that is not NotFound", err, want)
+			}
+		}
+	})
+}
+
+func TestListErrorOfAFactoryCanBeUnitTested(t *testing.T) {
+	shared := Namespaced[*Widget](NewFactory(&rest.Config{}, "a", "b"), widgets, Options{})
+	bad := &UndecodableError{PartialObjectMetadata: metav1.PartialObjectMetadata{ObjectMeta: objectMeta("b", "bad", "1")}}
+	if err := shared.GetIndexer().Add(bad); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := shared.ListError("a", nil); err != nil {
+		t.Errorf("got the error %q for the namespace a, want none", err)
+	}
+	if err := shared.ListError(metav1.NamespaceAll, nil); !IsUndecodable(err) {
+		t.Errorf("got the error %v for all namespaces, want an UndecodableError", err)
+	}
+}
