@@ -10,29 +10,40 @@ import (
 	"testing"
 )
 
-const alertsFile = "../../manifests/monitoring/prometheusrule.yaml"
+const (
+	alertsFile         = "../../manifests/monitoring/prometheusrule.yaml"
+	informerAlertsFile = "../../manifests/monitoring/informers/prometheusrule.yaml"
+)
 
-// testRules has promtool check the alerts and run test cases on them.
-func testRules(t *testing.T, cases string) {
-	promtool := tool(t, "promtool")
-	text := read(t, alertsFile)
-	command := regexp.MustCompile(`#   (sed .*) >`).FindStringSubmatch(text)[1] // which that file recommends
-	if !strings.Contains(read(t, "../../docs/operate.md"), command) {
-		t.Errorf("docs/operate.md lacks the command %q of %s", command, alertsFile)
-	}
-	sed := exec.Command("sh", "-c", command)
+// extractCommand returns the command that a PrometheusRule recommends for making a rule file of it.
+func extractCommand(t *testing.T, file string) string {
+	return regexp.MustCompile(`#   (sed .*) >`).FindStringSubmatch(read(t, file))[1]
+}
+
+func extractRules(t *testing.T, file string) string {
+	sed := exec.Command("sh", "-c", extractCommand(t, file))
 	sed.Dir = "../.."
 	rules, err := sed.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
-	for name, content := range map[string]string{"rules.yaml": string(rules), "cases.yaml": cases} {
+	return string(rules)
+}
+
+// testRules has promtool check the alerts and run test cases on them.
+func testRules(t *testing.T, cases string) {
+	promtool, dir := tool(t, "promtool"), t.TempDir()
+	files := map[string]string{
+		"manager.yaml":   extractRules(t, alertsFile),
+		"informers.yaml": extractRules(t, informerAlertsFile),
+		"cases.yaml":     cases,
+	}
+	for name, content := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, args := range [][]string{{"check", "rules", "rules.yaml"}, {"test", "rules", "cases.yaml"}} {
+	for _, args := range [][]string{{"check", "rules", "manager.yaml", "informers.yaml"}, {"test", "rules", "cases.yaml"}} {
 		run := exec.Command(promtool, args...)
 		run.Dir = dir
 		if out, err := run.CombinedOutput(); err != nil {
@@ -44,11 +55,15 @@ func testRules(t *testing.T, cases string) {
 func TestAlerts(t *testing.T) {
 	t.Parallel()
 	testRules(t, read(t, "testdata/alerts.yaml"))
+	testRules(t, read(t, "testdata/informer-alerts.yaml"))
+	if command := extractCommand(t, alertsFile); !strings.Contains(read(t, "../../docs/operate.md"), command) {
+		t.Errorf("docs/operate.md lacks the command %q of %s", command, alertsFile)
+	}
 }
 
 func TestEachAlertHasARunbook(t *testing.T) {
 	t.Parallel()
-	text := read(t, alertsFile)
+	text := read(t, alertsFile) + read(t, informerAlertsFile)
 	runbooks := regexp.MustCompile(`runbook_url: .*/main/(.*)`).FindAllStringSubmatch(text, -1)
 	if alerts := strings.Count(text, "- alert: "); alerts != len(runbooks) {
 		t.Errorf("got %d runbooks, want one for each of %d alerts", len(runbooks), alerts)

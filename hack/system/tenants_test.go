@@ -83,7 +83,7 @@ func TestAlertsOfAMissingNamespace(t *testing.T) {
 		t.Errorf("got %s, want no label that collides with a target label", label)
 	}
 
-	cases := "rule_files: [rules.yaml]\ntests:\n- interval: 1m\n  input_series:\n"
+	cases := "rule_files: [manager.yaml]\ntests:\n- interval: 1m\n  input_series:\n"
 	for _, sample := range regexp.MustCompile(`(?m)^((?:steadwatch|leader|workqueue)\S+) (\S+)$`).FindAllStringSubmatch(metrics, -1) {
 		cases += fmt.Sprintf("  - {series: %q, values: %s+0x40}\n", sample[1], sample[2])
 	}

@@ -11,7 +11,8 @@ spec:
   groups:
   - name: steadwatch
     rules:
-    # The cases: replicas run; they have vanished within a day; a shard with objects has; nothing is scraped at all.
+    # The cases: replicas run; they have vanished within a day; a shard with objects has; nothing is scraped at all,
+    # not even an operator that has only the informers.
     - alert: SteadwatchNoLeader
       expr: |
         (
@@ -23,7 +24,7 @@ spec:
             0 * last_over_time(leader_election_master_status{shard!=""}[1d])
             and on (namespace, shard) label_replace(steadwatch_shard_objects > 0, "shard", "$1", "object_shard", "(.*)"))
         ) == 0
-        or on () absent(steadwatch_build_info)
+        or on () (absent(steadwatch_build_info) unless on () steadwatch_informer_objects)
       for: 5m
       labels:
         severity: critical

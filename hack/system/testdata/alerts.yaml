@@ -1,5 +1,5 @@
 # Each case lists every alert that has fired within 50 minutes.
-rule_files: [rules.yaml]
+rule_files: [manager.yaml]
 tests:
 - name: a start with a long queue, and a failover
   interval: 1m

@@ -1,0 +1,66 @@
+# Alerts for an operator that uses Steadwatch's informers without its manager: see docs/adopt.md.
+#   kubectl apply -n NAMESPACE -f manifests/monitoring/informers/prometheusrule.yaml
+# A Prometheus without prometheus-operator takes the spec alone as a rule file:
+#   sed '1,/^spec:/d; s/^  //' manifests/monitoring/informers/prometheusrule.yaml > steadwatch-informer-rules.yaml
+#
+# The rules name no job, so install them once for each Prometheus. They skip processes with steadwatch_build_info, which
+# run on the manager and have the rules in the folder above. None fires for a metric that is absent, so keep your own alert
+# for an operator that is down. critical is worth a page, and warning can wait until the morning.
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: steadwatch-informers
+spec:
+  groups:
+  - name: steadwatch-informers
+    rules:
+    - alert: SteadwatchObjectsUndecodable
+      expr: |
+        max by (namespace, job, resource, watched_namespace) (
+          steadwatch_informer_undecodable_objects unless on (job, instance) steadwatch_build_info) > 0
+      for: 5m
+      labels:
+        severity: warning
+        audience: platform
+      annotations:
+        summary: "{{ $labels.job }} cannot decode {{ $value }} {{ $labels.resource }}, and does not reconcile them."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-undecodable.md
+
+    # Any replica counts, because these metrics do not say which is the leader.
+    - alert: SteadwatchCacheStale
+      expr: |
+        count by (namespace, job, instance) (
+          steadwatch_informer_stale == 1 unless on (job, instance) steadwatch_build_info)
+      for: 10m
+      labels:
+        severity: critical
+        audience: platform
+      annotations:
+        summary: "{{ $labels.job }}: {{ $value }} caches of {{ $labels.instance }} have been stale for 10 minutes."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
+
+    # One incident, such as a failover of a load balancer, costs each informer one or two.
+    - alert: SteadwatchWatchesUnreliable
+      expr: |
+        count by (namespace, job) (
+          increase(steadwatch_informer_silent_watches_total[1h]) + increase(steadwatch_informer_forced_relists_total[1h]) > 5
+          unless on (job, instance) steadwatch_build_info)
+      for: 10m
+      labels:
+        severity: warning
+        audience: platform
+      annotations:
+        summary: "{{ $labels.job }}: the watches of {{ $value }} informers keep going silent or missing changes, so it reacts late."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/watches-unreliable.md
+
+    - alert: SteadwatchCallbackFailing
+      expr: |
+        max by (namespace, job, resource, watched_namespace) (
+          steadwatch_informer_failed_objects unless on (job, instance) steadwatch_build_info) > 0
+      for: 10m
+      labels:
+        severity: warning
+        audience: platform
+      annotations:
+        summary: "{{ $labels.job }}: an index function or event handler has failed for {{ $value }} {{ $labels.resource }}."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/callback-failing.md
