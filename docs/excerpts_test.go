@@ -24,6 +24,21 @@ func TestExcerptsMatchTheExamples(t *testing.T) {
 	}
 }
 
+// The lines that the guide for adopters adds, or shows as context, must be quoted from operators that are tested.
+func TestDiffsMatchTheAdoptingOperators(t *testing.T) {
+	source := read(t, "../hack/controller-runtime/adopt/operators_test.go")
+	diffs := regexp.MustCompile("(?s)```diff(\n.*?)```").FindAllStringSubmatch(read(t, "adopt.md"), -1)
+	if len(diffs) != 3 {
+		t.Errorf("got %d diffs, want one for each of three kinds of operators", len(diffs))
+	}
+	for _, diff := range diffs {
+		after := regexp.MustCompile(`(?m)^-.*\n|^[+ ]`).ReplaceAllString(diff[1], "")
+		if !strings.Contains(source, after) {
+			t.Errorf("no operator has these lines; copy them again:%s", after)
+		}
+	}
+}
+
 // read returns the text of all matching files, without indentation.
 func read(t *testing.T, pattern string) (text string) {
 	files, err := filepath.Glob(pattern)
