@@ -66,6 +66,8 @@ spec:
   values: {image: {tag: one}}
 `
 
+const widgetWithList = `{apiVersion: test.example.com/v1, kind: Widget, spec: {values: {app: {args: [a]}}}}`
+
 const widgetCRD = `
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -123,6 +125,7 @@ func TestApplyRevertsDriftAndIsOtherwiseSilent(t *testing.T) {
 		"set":                    {widgets, widget, removeField("/spec/tags/1")},
 		"changed free-form leaf": {widgets, widget, setField("/spec/values/image/tag", "other")},
 		"removed free-form leaf": {widgets, widget, removeField("/spec/values/image/tag")},
+		"longer free-form list":  {widgets, widgetWithList, setField("/spec/values/app/args", "[a, b]")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, test.resource)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -86,7 +85,7 @@ func missingBelow(owned *fieldpath.Set, desired, live any) (missing []fieldpath.
 		}
 		// A free-form map that has lost all its keys looks like an atomic map that is intact. Only its value tells.
 		_, isMap := desired.(map[string]any)
-		if !owned.Members.Has(element) || isMap && live != nil && !equality.Semantic.DeepDerivative(desired, live) {
+		if !owned.Members.Has(element) || isMap && live != nil && !equalButForDefaults(desired, live) {
 			missing = append(missing, fieldpath.Path{element})
 		}
 	}
@@ -103,6 +102,29 @@ func missingBelow(owned *fieldpath.Set, desired, live any) (missing []fieldpath.
 		}
 	}
 	return missing
+}
+
+// equalButForDefaults reports whether live differs from desired only as defaulting can cause: by further keys in a map,
+// or by a value in the place of null. Apimachinery's DeepDerivative also accepts any string in the place of an empty one,
+// and which lists it accepts depends on its version.
+func equalButForDefaults(desired, live any) bool {
+	switch desired := desired.(type) {
+	case nil:
+		return true
+	case map[string]any:
+		liveFields, isMap := live.(map[string]any)
+		for name, field := range desired {
+			if liveField, found := liveFields[name]; !found || !equalButForDefaults(field, liveField) {
+				return false
+			}
+		}
+		return isMap
+	case []any:
+		liveItems, isList := live.([]any)
+		return isList && slices.EqualFunc(desired, liveItems, equalButForDefaults)
+	default:
+		return desired == live
+	}
 }
 
 // elementFor returns the path element under which a list item is owned, or else one with its index.

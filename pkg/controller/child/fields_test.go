@@ -72,6 +72,30 @@ func TestApplyWritesOnlyIfItHasLostAField(t *testing.T) {
 		"an atomic map has got a default": {
 			apiVersion: custom, spec: `{ref: {path: /}}`, owned: `{f:ref: {}}`, cachedSpec: `{ref: {path: /, weight: 1}}`,
 		},
+		"a list item in an atomic map has got a default": {
+			apiVersion: custom, spec: `{ref: {to: [{path: /}]}}`, owned: `{f:ref: {}}`, cachedSpec: `{ref: {to: [{path: /, weight: 1}]}}`,
+		},
+		"a null in an atomic map has got a default": {
+			apiVersion: custom, spec: `{ref: {weight: null}}`, owned: `{f:ref: {}}`, cachedSpec: `{ref: {weight: 1}}`,
+		},
+		"a free-form list has got another item": {
+			apiVersion: custom, spec: `{values: {args: [a]}}`, owned: `{f:values: {}}`, cachedSpec: `{values: {args: [a, b]}}`,
+			wantWrite: true,
+		},
+		"a free-form list has lost an item": {
+			apiVersion: custom, spec: `{values: {args: [a, b]}}`, owned: `{f:values: {}}`, cachedSpec: `{values: {args: [a]}}`,
+			wantWrite: true,
+		},
+		"an empty free-form list has got an item": {
+			apiVersion: custom, spec: `{values: {args: []}}`, owned: `{f:values: {}}`, cachedSpec: `{values: {args: [a]}}`, wantWrite: true,
+		},
+		"an empty free-form string has got a value": {
+			apiVersion: custom, spec: `{values: {tag: ""}}`, owned: `{f:values: {}}`, cachedSpec: `{values: {tag: one}}`, wantWrite: true,
+		},
+		"a free-form map has been replaced by a string": {
+			apiVersion: custom, spec: `{values: {image: {}}}`, owned: `{f:values: {}}`, cachedSpec: `{values: {image: one}}`,
+			wantWrite: true,
+		},
 		"a free-form map has lost its last key": {
 			apiVersion: custom, spec: `{values: {tag: one}}`, owned: `{f:values: {}}`, cachedSpec: `{values: {}}`, wantWrite: true,
 		},
