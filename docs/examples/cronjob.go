@@ -12,6 +12,7 @@ import (
 	listers "example.com/platform/generated/listers/example/v1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -29,12 +30,12 @@ type cronJobController struct {
 	jobs  *child.Set[*batchv1.Job]
 }
 
-func (c clients) setUpCronJob(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-	crons := informer.Namespaced[*api.CronJob](f, cronJobResource, informer.Options{})
-	jobs := informer.Namespaced[*batchv1.Job](f, jobResource, informer.Options{LabelSelector: api.SlotLabel})
+func (c clients) setUpCronJob(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	crons := informer.Namespaced[*api.CronJob](scope, cronJobResource, informer.Options{Sharded: true})
+	jobs := informer.Namespaced[*batchv1.Job](scope, jobResource, informer.Options{LabelSelector: api.SlotLabel})
 	crons.AddEventHandler(queue.EnqueueSelf())
 	jobs.AddEventHandler(queue.EnqueueOwner(cronJobKind, crons.GetIndexer()))
-	return cronJobController{
+	return crons, cronJobController{
 		clients: c,
 		crons:   listers.NewCronJobLister(crons.GetIndexer()),
 		jobs:    child.NewSet(cronJobKind, jobs, c.kube.BatchV1().Jobs, name),

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"time"
@@ -17,12 +16,8 @@ import (
 
 // A manager takes metrics, checks and background tasks of your own.
 func Example_extend() {
-	options := manager.NewOptions(name, new(flag.FlagSet))
-	options.Config = &rest.Config{} // this example sends no request and opens no port
-	options.LeaderElection = false
-	options.CanaryInterval = 0
-	options.HealthAddress, options.MetricsAddress, options.DebugAddress = "", "", ""
-	m, err := manager.New(options)
+	// This example sends no request.
+	m, err := manager.New(&manager.Options{Name: name, Config: &rest.Config{}, DisableLeaderElection: true, DisableCanary: true})
 	if err != nil {
 		panic(err)
 	}

@@ -11,6 +11,7 @@ import (
 	listers "example.com/platform/generated/listers/example/v1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -29,12 +30,12 @@ type fooController struct {
 }
 
 // setUpFoo requests the informers, and says which key each of their events enqueues.
-func (c clients) setUpFoo(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-	foos := informer.Namespaced[*api.Foo](f, fooResource, informer.Options{})
-	deployments := informer.Namespaced[*appsv1.Deployment](f, deploymentResource, informer.Options{})
+func (c clients) setUpFoo(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	foos := informer.Namespaced[*api.Foo](scope, fooResource, informer.Options{Sharded: true})
+	deployments := informer.Namespaced[*appsv1.Deployment](scope, deploymentResource, informer.Options{})
 	foos.AddEventHandler(queue.EnqueueSelf())
 	deployments.AddEventHandler(queue.EnqueueOwner(fooKind, foos.GetIndexer()))
-	return fooController{
+	return foos, fooController{
 		clients:     c,
 		foos:        listers.NewFooLister(foos.GetIndexer()),
 		deployments: child.NewSet(fooKind, deployments, c.kube.AppsV1().Deployments, name),

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"time"
 
@@ -46,14 +47,16 @@ func main() {
 		events:  m.NewRecorder(scheme.Scheme),
 		billing: billing.Client{URL: *billingURL},
 	}
-	m.Add("foo", fooResource, controller.Options{}, c.setUpFoo)
-	m.Add("cronjob", cronJobResource, controller.Options{}, c.setUpCronJob)
-
-	// A slower backoff spares the billing system while it is down.
-	backoff := controller.NewCappedRateLimiter[cache.ObjectName](time.Second, time.Minute)
-	m.Add("tenant", tenantResource, controller.Options{RateLimiter: backoff}, c.setUpTenant)
-
-	if err := m.Run(context.Background()); err != nil { // returns nil after SIGTERM
+	ctx := context.Background()
+	backoff := controller.NewCappedRateLimiter[cache.ObjectName](time.Second, time.Minute) // spares the billing system while it is down
+	err = errors.Join(
+		m.Add(ctx, "foo", controller.Options{}, c.setUpFoo),
+		m.Add(ctx, "cronjob", controller.Options{}, c.setUpCronJob),
+		m.Add(ctx, "tenant", controller.Options{RateLimiter: backoff}, c.setUpTenant))
+	if err == nil {
+		err = m.Run(ctx) // returns nil after SIGTERM
+	}
+	if err != nil {
 		klog.Exit(err)
 	}
 }

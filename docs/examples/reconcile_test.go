@@ -25,6 +25,7 @@ import (
 	api "example.com/platform/apis/example/v1"
 	"example.com/platform/generated/clientset/versioned/fake"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -138,30 +139,30 @@ type fixture struct {
 	kube      *kubefake.Clientset
 	example   *fake.Clientset
 	billing   fakeAccounts
-	factory   *informer.Factory
+	scope     *informer.Scope
 	key       cache.ObjectName
 	reconcile controller.ReconcileFunc
 }
 
-func newFixture(t *testing.T, setUp func(clients, *informer.Factory, *controller.Queue) controller.ReconcileFunc,
+func newFixture(t *testing.T, setUp func(clients, *informer.Scope, *controller.Queue) (manager.Primary, controller.ReconcileFunc),
 	resource schema.GroupVersionResource, o informer.Object) *fixture {
 	f := &fixture{
 		t:       t,
 		kube:    kubefake.NewClientset(),
 		example: fake.NewSimpleClientset(o),
-		factory: informer.NewFactory(&rest.Config{}),
+		scope:   informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}).NewScope(t.Context()),
 		key:     cache.MetaObjectToName(o),
 	}
 	queue := controller.NewQueue("test", controller.Options{})
 	t.Cleanup(queue.ShutDown)
 	c := clients{kube: f.kube, example: f.example, events: &record.FakeRecorder{}, billing: &f.billing}
-	f.reconcile = setUp(c, f.factory, queue)
+	_, f.reconcile = setUp(c, f.scope, queue)
 	f.addToCache(resource, o)
 	return f
 }
 
 func (f *fixture) addToCache(resource schema.GroupVersionResource, o informer.Object) {
-	must(f.t, f.factory.InformersFor(resource)[0].GetIndexer().Add(o.DeepCopyObject()))
+	must(f.t, f.scope.InformersFor(resource)[0].GetIndexer().Add(o.DeepCopyObject()))
 }
 
 // expectRequests reconciles once. want has the requests for built-in kinds first. The reconcile must fail if and only

@@ -16,6 +16,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	"github.com/steadwatch/steadwatch/pkg/controller/finalizer"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -33,13 +34,13 @@ type tenantController struct {
 	quotas  *child.Set[*corev1.ResourceQuota]
 }
 
-func (c clients) setUpTenant(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
+func (c clients) setUpTenant(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 	// The billing system cannot be watched, so a periodic resync repairs its drift.
-	tenants := informer.ClusterScoped[*api.Tenant](f, tenantResource, informer.Options{ResyncPeriod: time.Hour})
-	quotas := informer.Namespaced[*corev1.ResourceQuota](f, quotaResource, informer.Options{})
+	tenants := informer.ClusterScoped[*api.Tenant](scope, tenantResource, informer.Options{Sharded: true, ResyncPeriod: time.Hour})
+	quotas := informer.Namespaced[*corev1.ResourceQuota](scope, quotaResource, informer.Options{})
 	tenants.AddEventHandler(queue.EnqueueSelf())
 	quotas.AddEventHandler(queue.EnqueueOwner(tenantKind, tenants.GetIndexer()))
-	return tenantController{
+	return tenants, tenantController{
 		clients: c,
 		tenants: listers.NewTenantLister(tenants.GetIndexer()),
 		quotas:  child.NewSet(tenantKind, quotas, c.kube.CoreV1().ResourceQuotas, name),

@@ -97,7 +97,7 @@ func parseFlags(args []string, out io.Writer) (*config, error) {
 	flags.SetOutput(io.Discard) // or else the usage would bury an error
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprintln(out, usage)
+		fmt.Fprint(out, usage+"\n")
 		flags.SetOutput(out)
 		flags.PrintDefaults()
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/record"
 	gatewayclient "sigs.k8s.io/gateway-api/pkg/client/clientset/versioned/typed/apis/v1"
 
@@ -57,23 +58,23 @@ func (f *fixture) startControllersWith(server *rest.Config) {
 	logged := rest.CopyConfig(server)
 	logged.Wrap(interceptor(f.logRequest).wrap)
 	logged.Wrap(controller.RecordWrites)
-	factory := informer.NewFactory(logged, f.ns)
+	factory := informer.NewFactory(logged, informer.FactoryOptions{Namespaces: []string{f.ns}, Standby: true})
 	config := factory.ClientConfig()
 	client := versioned.NewForConfigOrDie(config)
 
-	appScope, appQueue := factory.Scope(nil), controller.NewQueue(f.ns, controller.Options{})
+	appScope, appQueue := factory.NewScope(ctx), controller.NewQueue(f.ns, controller.Options{})
 	apps := webapp.New(kubernetes.NewForConfigOrDie(config), client, appScope, appQueue, recorder)
 	c.apps = explain.Controller{Resource: webapp.Resource, Queue: appQueue, Informers: appScope.Informers()}
 
-	routeScope, routeQueue := factory.Scope(nil), controller.NewQueue(f.ns, controller.Options{})
+	routeScope, routeQueue := factory.NewScope(ctx), controller.NewQueue(f.ns, controller.Options{})
 	routes := applicationroute.New(gatewayclient.NewForConfigOrDie(config), client, routeScope, routeQueue, recorder, f.routeOptions)
 	c.routes = explain.Controller{Resource: applicationroute.Resource, Queue: routeQueue, Informers: routeScope.Informers()}
 
 	c.informers = factory.Informers()
-	f.must(factory.Start(ctx))
-	poll.Eventually(f, "the caches to sync", func() error { return factory.SyncError(f.ns) })
-	f.must(appScope.Start(ctx))
-	f.must(routeScope.Start(ctx))
+	factory.Start(ctx)
+	poll.Eventually(f, "the caches to sync", func() error { return informer.SyncError(f.ns, c.informers...) })
+	factory.Activate()
+	poll.Eventually(f, "the handlers to sync", func() error { return equal(appScope.HandlersHaveSynced() && routeScope.HandlersHaveSynced(), true) })
 	c.running.Go(func() { f.check("run the WebApp controller", appQueue.Run(ctx, apps.Reconcile)) })
 	c.running.Go(func() { f.check("run the ApplicationRoute controller", routeQueue.Run(ctx, routes.Reconcile)) })
 }
@@ -96,7 +97,17 @@ func (f *fixture) restartControllers() {
 
 // debugHandler is what the controllers would serve on their debug address.
 func (f *fixture) debugHandler() http.Handler {
-	return explain.Handler(f.control.Config(), nil, f.controllers.apps, f.controllers.routes)
+	return f.explainHandler(nil, f.controllers.apps, f.controllers.routes)
+}
+
+func (f *fixture) explainHandler(leader *leaderelection.LeaderElector, controllers ...explain.Controller) http.Handler {
+	f.Helper()
+	handler, err := explain.NewHandler(f.control.Config(), leader, nil)
+	f.must(err)
+	for _, c := range controllers {
+		handler.Add(c)
+	}
+	return handler
 }
 
 // requestLog has the requests for single objects in the fixture's namespace.

@@ -124,12 +124,12 @@ func plainReplica(f *fixture, config *rest.Config) replica {
 	m, err := manager.New(o)
 	f.must(err)
 	deployments := kubernetes.NewForConfigOrDie(m.Config).AppsV1().Deployments(f.ns)
-	m.Add("webapp", webapp.Resource, controller.Options{}, func(factory *informer.Factory, q *controller.Queue) controller.ReconcileFunc {
-		apps := informer.Namespaced[*v1alpha1.WebApp](factory, webapp.Resource, informer.Options{})
-		configs := informer.Namespaced[*corev1.ConfigMap](factory, configMaps, informer.Options{})
+	f.must(m.Add(f.Context(), "webapp", controller.Options{}, func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		apps := informer.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, informer.Options{})
+		configs := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{})
 		apps.AddEventHandler(q.EnqueueSelf())
 		configs.AddEventHandler(q.EnqueueSelf()) // it has the name of its WebApp
-		return func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+		return apps, func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 			app, err := apps.Get(key)
 			if err != nil {
 				return controller.Result{}, err
@@ -142,7 +142,7 @@ func plainReplica(f *fixture, config *rest.Config) replica {
 			_, err = deployments.Patch(ctx, key.Name, types.ApplyPatchType, deployment, metav1.PatchOptions{FieldManager: "plain"})
 			return controller.Result{}, err
 		}
-	})
+	}))
 
 	ctx, cancel := context.WithCancel(f.Context())
 	result := make(chan error, 1)

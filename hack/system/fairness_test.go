@@ -81,10 +81,11 @@ func (f *fixture) runProvisioner(o *manager.Options, selector, url string) {
 			[]byte(`{"metadata": {"labels": {"provisioned": "true"}}}`), metav1.PatchOptions{})
 		return controller.Result{}, err
 	}
-	m.Add("provisioner", configMaps, controller.Options{}, func(factory *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-		informer.Namespaced[*corev1.ConfigMap](factory, configMaps, informer.Options{LabelSelector: selector}).AddEventHandler(queue.EnqueueSelf())
-		return provision
-	})
+	f.must(m.Add(f.Context(), "provisioner", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		primary := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{LabelSelector: selector})
+		primary.AddEventHandler(queue.EnqueueSelf())
+		return primary, provision
+	}))
 
 	ended := make(chan error, 1)
 	go func() { ended <- m.Run(f.Context()) }()

@@ -189,8 +189,8 @@ func (f *fixture) newHistoryWriter(of library, config *rest.Config, resource sch
 	}
 	config.QPS = -1
 	if of == steadwatch {
-		factory := informer.NewFactory(config, f.ns)
-		shared := informer.Namespaced[*sized](factory, resource, informer.Options{
+		factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: []string{f.ns}})
+		shared := informer.Namespaced[*sized](factory.NewScope(f.Context()), resource, informer.Options{
 			LabelSelector: historySelector,
 			// Short intervals, for many recoveries in a short time.
 			IdleTimeout:              6 * time.Second,
@@ -198,7 +198,7 @@ func (f *fixture) newHistoryWriter(of library, config *rest.Config, resource sch
 		})
 		w.informer, config = shared.Informers()[0], factory.ClientConfig()
 		shared.AddEventHandler(handler)
-		f.must(factory.Start(f.Context()))
+		factory.Start(f.Context())
 	} else {
 		// client-go never gives up on a silent watch. The client's timeout does, or nothing would happen after the first one.
 		impatient := rest.CopyConfig(config)

@@ -123,12 +123,13 @@ func (f *fixture) runNamespaceManager(name string) string {
 	m, err := manager.New(o)
 	f.must(err)
 	namespaces := corev1.SchemeGroupVersion.WithResource("namespaces")
-	m.Add(name, namespaces, controller.Options{}, func(factory *informer.Factory, q *controller.Queue) controller.ReconcileFunc {
-		informer.ClusterScoped[*corev1.Namespace](factory, namespaces, informer.Options{}).AddEventHandler(q.EnqueueSelf())
-		return func(context.Context, cache.ObjectName) (controller.Result, error) {
+	f.must(m.Add(f.Context(), name, controller.Options{}, func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		primary := informer.ClusterScoped[*corev1.Namespace](scope, namespaces, informer.Options{})
+		primary.AddEventHandler(q.EnqueueSelf())
+		return primary, func(context.Context, cache.ObjectName) (controller.Result, error) {
 			return controller.Result{}, controller.TerminalError(errors.New("the tenant has no budget"))
 		}
-	})
+	}))
 	stopped := make(chan error)
 	go func() { stopped <- m.Run(f.Context()) }()
 	f.Cleanup(func() { f.must(<-stopped) })

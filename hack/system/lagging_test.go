@@ -47,23 +47,23 @@ func (f *fixture) startLaggingShard(shard string) *laggingShard {
 	s := &laggingShard{f: f}
 	o := f.managerOptions()
 	o.Config, o.Shard, o.RetryMaxDelay = f.intercepted(s.intercept), shard, time.Second
-	o.LeaderElection, o.CanaryInterval, o.HealthAddress, o.MetricsAddress = false, 0, "", ""
+	o.DisableLeaderElection, o.DisableCanary, o.HealthAddress, o.MetricsAddress = true, true, "", ""
 	m, err := manager.New(o)
 	f.must(err)
 	client, events := versioned.NewForConfigOrDie(m.Config), &record.FakeRecorder{}
 	options := func(n int) controller.Options {
 		return controller.Options{OnReconcile: func(o controller.Outcome) { s.update(func() { s.reconciled[n] = o.StartTime }) }}
 	}
-	m.Add("webapp", webapp.Resource, options(0), func(factory *informer.Factory, q *controller.Queue) controller.ReconcileFunc {
-		c := webapp.New(kubernetes.NewForConfigOrDie(m.Config), client, factory, q, events)
-		s.queues, s.informers = append(s.queues, q), append(s.informers, factory.Informers()...)
-		return c.Reconcile
-	})
-	m.Add("route", applicationroute.Resource, options(1), func(factory *informer.Factory, q *controller.Queue) controller.ReconcileFunc {
-		c := applicationroute.New(gatewayclient.NewForConfigOrDie(m.Config), client, factory, q, events, f.routeOptions)
-		s.queues, s.informers = append(s.queues, q), append(s.informers, factory.Informers()...)
-		return c.Reconcile
-	})
+	f.must(m.Add(f.Context(), "webapp", options(0), func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		c := webapp.New(kubernetes.NewForConfigOrDie(m.Config), client, scope, q, events)
+		s.queues, s.informers = append(s.queues, q), append(s.informers, scope.Informers()...)
+		return c.Primary(), c.Reconcile
+	}))
+	f.must(m.Add(f.Context(), "route", options(1), func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		c := applicationroute.New(gatewayclient.NewForConfigOrDie(m.Config), client, scope, q, events, f.routeOptions)
+		s.queues, s.informers = append(s.queues, q), append(s.informers, scope.Informers()...)
+		return c.Primary(), c.Reconcile
+	}))
 	var running sync.WaitGroup
 	f.Cleanup(running.Wait)
 	running.Go(func() { f.check("run the manager", m.Run(f.Context())) })

@@ -157,13 +157,13 @@ func (f *fixture) startInformers(of library, config *rest.Config, resources []sc
 	f.Helper()
 	config.QPS = -1
 	if of == steadwatch {
-		factory := informer.NewFactory(config, namespaces...)
+		factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: namespaces})
 		for _, resource := range resources {
-			for _, i := range informer.Namespaced[*unstructured.Unstructured](factory, resource, informer.Options{}).Informers() {
+			for _, i := range informer.Namespaced[*unstructured.Unstructured](factory.NewScope(f.Context()), resource, informer.Options{}).Informers() {
 				informers = append(informers, i)
 			}
 		}
-		f.must(factory.Start(f.Context()))
+		factory.Start(f.Context())
 	} else {
 		client := dynamic.NewForConfigOrDie(config)
 		for _, resource := range resources {

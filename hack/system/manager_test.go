@@ -46,15 +46,16 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 	m, err := manager.New(o)
 	f.must(err)
 	reconciled := make(chan string, 10)
-	m.Add("x", configMaps, controller.Options{}, func(factory *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-		informer.Namespaced[*corev1.Secret](factory, corev1.SchemeGroupVersion.WithResource("secrets"), informer.Options{})
-		informer.Namespaced[*corev1.ConfigMap](factory, configMaps, informer.Options{}).AddEventHandler(queue.EnqueueSelf())
-		return func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+	f.must(m.Add(f.Context(), "x", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		informer.Namespaced[*corev1.Secret](scope, corev1.SchemeGroupVersion.WithResource("secrets"), informer.Options{})
+		primary := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{})
+		primary.AddEventHandler(queue.EnqueueSelf())
+		return primary, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 			reconciled <- key.Namespace
 			<-t.Context().Done()
 			return controller.Result{}, nil
 		}
-	})
+	}))
 	m.AddTask(func(context.Context) error { reconciled <- "task"; return nil })
 	f.createConfigMaps(1, "")
 	other.createConfigMaps(1, "")
@@ -85,7 +86,7 @@ func TestManagerExtensions(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))
 	o := f.managerOptions()
-	o.LeaderElection, o.CanaryInterval = false, 0
+	o.DisableLeaderElection, o.DisableCanary = true, true
 	m, err := manager.New(o)
 	f.must(err)
 	down, fail := errors.New("down"), make(chan error, 1)
@@ -107,28 +108,4 @@ func TestManagerExtensions(t *testing.T) {
 	leases, err := f.kube.CoordinationV1().Leases(f.ns).List(t.Context(), metav1.ListOptions{})
 	f.must(err)
 	f.check("Leases", equal(len(leases.Items), 0))
-}
-
-func TestManagerReportsSetupErrors(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, sharedCluster(t))
-	for want, setup := range map[string]func(*informer.Factory, *controller.Queue){
-		"must request an informer for configmaps": func(*informer.Factory, *controller.Queue) {},
-		`index "typo" does not exist`: func(factory *informer.Factory, queue *controller.Queue) {
-			queue.EnqueueByIndex(informer.Namespaced[*corev1.ConfigMap](factory, configMaps, informer.Options{}).GetIndexer(), "typo")
-		},
-		"informer for configmaps: unable to parse": func(factory *informer.Factory, _ *controller.Queue) {
-			informer.Namespaced[*corev1.ConfigMap](factory, configMaps, informer.Options{LabelSelector: "a b"})
-		},
-	} {
-		m, err := manager.New(f.managerOptions())
-		f.must(err)
-		m.Add("x", configMaps, controller.Options{}, func(factory *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-			setup(factory, queue)
-			return nil
-		})
-		if err := m.Run(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("Run returns %v, want an error with %q", err, want)
-		}
-	}
 }

@@ -38,7 +38,7 @@ func TestStatusAndExplainOfANode(t *testing.T) {
 	go nodes.RunWithContext(t.Context())
 	queue := controller.NewQueue("node", controller.Options{})
 	defer queue.ShutDown()
-	server := httptest.NewServer(explain.Handler(f.control.Config(), nil,
+	server := httptest.NewServer(f.explainHandler(nil,
 		explain.Controller{Resource: nodes.Resource(), Queue: queue, Informers: []*informer.Informer{nodes}}))
 	defer server.Close()
 	explanation := server.URL + "/debug/explain?key=" + f.ns

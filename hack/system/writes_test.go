@@ -38,14 +38,14 @@ func TestReadYourWrites(t *testing.T) {
 			<-frozen.Done()
 		}
 		return next.RoundTrip(r)
-	}), f.ns)
-	selected := informer.Namespaced[*corev1.ConfigMap](factory, configMaps, informer.Options{LabelSelector: "!other"})
+	}), informer.FactoryOptions{Namespaces: []string{f.ns}})
+	selected := informer.Namespaced[*corev1.ConfigMap](factory.NewScope(f.Context()), configMaps, informer.Options{LabelSelector: "!other"})
 	stripped := informer.Options{Transform: informer.StripManagedFields}
-	partial := informer.Namespaced[*metav1.PartialObjectMetadata](factory, configMaps, stripped)
-	routes := informer.Namespaced[*networking.ApplicationRoute](factory, applicationroute.Resource, informer.Options{})
+	partial := informer.Namespaced[*metav1.PartialObjectMetadata](factory.NewScope(f.Context()), configMaps, stripped)
+	routes := informer.Namespaced[*networking.ApplicationRoute](factory.NewScope(f.Context()), applicationroute.Resource, informer.Options{})
 	namespaceResource := corev1.SchemeGroupVersion.WithResource("namespaces")
-	namespaces := informer.ClusterScoped[*corev1.Namespace](factory, namespaceResource, informer.Options{})
-	f.must(factory.Start(ctx))
+	namespaces := informer.ClusterScoped[*corev1.Namespace](factory.NewScope(f.Context()), namespaceResource, informer.Options{})
+	factory.Start(ctx)
 	informer.WaitForCacheSync(ctx, factory.Informers()...)
 
 	kube := kubernetes.NewForConfigOrDie(factory.ClientConfig())
@@ -128,9 +128,9 @@ func TestEvictionCountsAsDelete(t *testing.T) {
 					<-ctx.Done()
 				}
 				return next.RoundTrip(r)
-			}), f.ns)
-			pods := informer.Namespaced[*corev1.Pod](factory, corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{})
-			f.must(factory.Start(ctx))
+			}), informer.FactoryOptions{Namespaces: []string{f.ns}})
+			pods := informer.Namespaced[*corev1.Pod](factory.NewScope(f.Context()), corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{})
+			factory.Start(ctx)
 			informer.WaitForCacheSync(ctx, factory.Informers()...)
 			config := factory.ClientConfig()
 			config.ContentType = contentType

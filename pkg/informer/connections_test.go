@@ -68,11 +68,9 @@ func TestNamespacesShareAConnection(t *testing.T) {
 		for n := range 50 {
 			namespaces = append(namespaces, fmt.Sprint("team-", n))
 		}
-		f := NewFactory(server.config(), namespaces...)
-		Namespaced[*Widget](f, widgets, Options{})
-		if err := f.Start(logToTest(t.Context(), t)); err != nil {
-			t.Fatal(err)
-		}
+		f := NewFactory(server.config(), FactoryOptions{Namespaces: namespaces})
+		Namespaced[*Widget](f.NewScope(t.Context()), widgets, Options{})
+		f.Start(logToTest(t.Context(), t))
 		advance(firstBackoff)
 
 		server.wantRequests(watchRequest, len(namespaces))

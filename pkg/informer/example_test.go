@@ -21,13 +21,11 @@ func Example() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 
-	factory := informer.NewFactory(&rest.Config{Host: server.URL})
+	factory := informer.NewFactory(&rest.Config{Host: server.URL}, informer.FactoryOptions{})
 	resource := appsv1.SchemeGroupVersion.WithResource("deployments")
-	deployments := informer.Namespaced[*appsv1.Deployment](factory, resource, informer.Options{})
+	deployments := informer.Namespaced[*appsv1.Deployment](factory.NewScope(context.Background()), resource, informer.Options{})
 	lister := appslisters.NewDeploymentLister(deployments.GetIndexer())
-	if err := factory.Start(ctx); err != nil {
-		log.Fatal(err)
-	}
+	factory.Start(ctx)
 	informer.WaitForCacheSync(ctx, factory.Informers()...)
 
 	good, err := lister.Deployments("prod").Get("good")

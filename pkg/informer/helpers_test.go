@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/client-go/listers"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -168,8 +169,7 @@ func (i testInformer[T]) start() {
 }
 
 func (i testInformer[T]) get(name string) (T, error) {
-	shared := &Shared[T]{indexer: indexer{i.Informer}}
-	return shared.Get(key(name))
+	return listers.NewNamespaced(listers.New[T](i.GetIndexer(), i.Resource().GroupResource()), "n").Get(name)
 }
 
 func (i testInformer[T]) mustGet(name string) T {

@@ -53,13 +53,11 @@ func startFactory(t *testing.T, server *fakeServer, kinds, namespaces int) *Fact
 	for n := range namespaces {
 		names = append(names, fmt.Sprint("team-", n))
 	}
-	f := NewFactory(server.config(), names...)
+	f := NewFactory(server.config(), FactoryOptions{Namespaces: names})
 	for n := range kinds {
-		Namespaced[*Widget](f, schema.GroupVersionResource{Group: fmt.Sprint("group", n), Version: "v1", Resource: "widgets"}, Options{})
+		Namespaced[*Widget](f.NewScope(t.Context()), schema.GroupVersionResource{Group: fmt.Sprint("group", n), Version: "v1", Resource: "widgets"}, Options{})
 	}
-	if err := f.Start(logToTest(t.Context(), t)); err != nil {
-		t.Fatal(err)
-	}
+	f.Start(logToTest(t.Context(), t))
 	synctest.Wait()
 	return f
 }
@@ -259,11 +257,9 @@ func TestSilentWatchesOverHTTP1CauseNoRelist(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10)))
 		config := server.config()
 		config.NextProtos = []string{"http/1.1"}
-		f := NewFactory(config, "a", "b", "c")
-		Namespaced[*Widget](f, widgets, Options{})
-		if err := f.Start(logToTest(t.Context(), t)); err != nil {
-			t.Fatal(err)
-		}
+		f := NewFactory(config, FactoryOptions{Namespaces: []string{"a", "b", "c"}})
+		Namespaced[*Widget](f.NewScope(t.Context()), widgets, Options{})
+		f.Start(logToTest(t.Context(), t))
 		for range f.Informers() {
 			advance(5 * time.Second)
 			server.send(bookmark(11), goSilent)

@@ -42,7 +42,7 @@ func newListWatch(s *spec) *listWatch {
 		spec:      s,
 		decoder:   &decoder{spec: s},
 		tracker:   staleness.NewTracker(s.options.Optional),
-		delivered: delivered{resource: s.String(), items: map[cache.ObjectName]Object{}},
+		delivered: delivered{resource: s.resource.GroupResource().String(), items: map[cache.ObjectName]Object{}},
 	}
 }
 
@@ -75,7 +75,7 @@ func (l *listWatch) list(ctx context.Context) (runtime.Object, error) {
 		return nil, err
 	}
 	l.tracker.RecordList(list.ResourceVersion)
-	l.delivered.replace(ctx, list.Items)
+	l.delivered.replace(ctx, list.Items, list.ResourceVersion)
 	return list, nil
 }
 

@@ -224,7 +224,7 @@ func TestListErrorFailsForWhatIsNotCached(t *testing.T) {
 }
 
 func TestListErrorOfAFactoryCanBeUnitTested(t *testing.T) {
-	shared := Namespaced[*Widget](NewFactory(&rest.Config{}, "a", "b"), widgets, Options{})
+	shared := Namespaced[*Widget](NewFactory(&rest.Config{}, FactoryOptions{Namespaces: []string{"a", "b"}}).NewScope(t.Context()), widgets, Options{})
 	bad := &UndecodableError{PartialObjectMetadata: metav1.PartialObjectMetadata{ObjectMeta: objectMeta("b", "bad", "1")}}
 	if err := shared.GetIndexer().Add(bad); err != nil {
 		t.Fatal(err)

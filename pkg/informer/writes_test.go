@@ -27,15 +27,13 @@ type writer struct {
 }
 
 func newWriter(t *testing.T, server *fakeServer, o Options) *writer {
-	f := NewFactory(server.config())
-	shared := Namespaced[*Widget](f, widgets, o)
+	f := NewFactory(server.config(), FactoryOptions{})
+	shared := Namespaced[*Widget](f.NewScope(t.Context()), widgets, o)
 	client, err := rest.HTTPClientFor(f.ClientConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Start(logToTest(t.Context(), t)); err != nil {
-		t.Fatal(err)
-	}
+	f.Start(logToTest(t.Context(), t))
 	synctest.Wait()
 	return &writer{testInformer: testInformer[*Widget]{shared.Informers()[0], t}, factory: f, server: server, client: client}
 }
@@ -288,12 +286,10 @@ func TestRefreshReadsThroughTheInformerOfTheObjectsType(t *testing.T) {
 		server := newFakeServer(t, func(int) string {
 			return widgetList(int(version.Load()), widget("a", "u", int(version.Load()), validSpec))
 		})
-		f := NewFactory(server.config())
-		Namespaced[*metav1.PartialObjectMetadata](f, widgets, Options{})
-		typed := testInformer[*Widget]{Namespaced[*Widget](f, widgets, Options{}).Informers()[0], t}
-		if err := f.Start(logToTest(t.Context(), t)); err != nil {
-			t.Fatal(err)
-		}
+		f := NewFactory(server.config(), FactoryOptions{})
+		Namespaced[*metav1.PartialObjectMetadata](f.NewScope(t.Context()), widgets, Options{})
+		typed := testInformer[*Widget]{Namespaced[*Widget](f.NewScope(t.Context()), widgets, Options{}).Informers()[0], t}
+		f.Start(logToTest(t.Context(), t))
 		synctest.Wait()
 
 		version.Store(11)

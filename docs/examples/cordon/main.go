@@ -34,23 +34,23 @@ func run(ctx context.Context, options *manager.Options) error {
 		return err
 	}
 	c := &nodeController{kube: kubernetes.NewForConfigOrDie(m.Config)}
-	m.Add("node", nodeResource, controller.Options{}, c.setUp)
+	if err := m.Add(ctx, "node", controller.Options{}, c.setUp); err != nil {
+		return err
+	}
 	return m.Run(ctx)
 }
-
-var nodeResource = corev1.SchemeGroupVersion.WithResource("nodes")
 
 type nodeController struct {
 	kube  kubernetes.Interface
 	nodes corelisters.NodeLister
 }
 
-func (c *nodeController) setUp(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
+func (c *nodeController) setUp(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 	options := informer.Options{LabelSelector: "example.com/maintenance"}
-	nodes := informer.ClusterScoped[*corev1.Node](f, nodeResource, options)
+	nodes := informer.ClusterScoped[*corev1.Node](scope, corev1.SchemeGroupVersion.WithResource("nodes"), options)
 	nodes.AddEventHandler(queue.EnqueueSelf())
 	c.nodes = corelisters.NewNodeLister(nodes.GetIndexer())
-	return c.reconcile
+	return nodes, c.reconcile
 }
 
 func (c *nodeController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {

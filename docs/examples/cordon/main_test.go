@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"testing"
@@ -29,11 +28,7 @@ spec: {unschedulable: false}
 func TestCordon(t *testing.T) {
 	ctx, cp := t.Context(), controlplane.ForTest(t, controlplane.Config{})
 	kube := kubernetes.NewForConfigOrDie(cp.Config())
-	options := manager.NewOptions("cordon", new(flag.FlagSet))
-	options.Config = cp.Config()
-	options.LeaderElection = false
-	options.CanaryInterval = 0
-	options.HealthAddress, options.MetricsAddress, options.DebugAddress = "", "", ""
+	options := &manager.Options{Name: "cordon", Config: cp.Config()}
 	result := make(chan error)
 	go func() { result <- run(ctx, options) }()
 	t.Cleanup(func() {

@@ -155,13 +155,14 @@ func runShard() {
 	o.Shard, o.Namespaces = flag.Arg(1), []string{"default"}
 	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", "", ""
 	m, resource := must(manager.New(o)), corev1.SchemeGroupVersion.WithResource("configmaps")
-	m.Add("wait", resource, controller.Options{}, func(f *informer.Factory, q *controller.Queue) controller.ReconcileFunc {
-		informer.Namespaced[*corev1.ConfigMap](f, resource, informer.Options{}).AddEventHandler(q.EnqueueSelf())
-		return func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+	check(m.Add(ctx, "wait", controller.Options{}, func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		configMaps := informer.Namespaced[*corev1.ConfigMap](scope, resource, informer.Options{Sharded: true})
+		configMaps.AddEventHandler(q.EnqueueSelf())
+		return configMaps, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 			time.Sleep(100 * time.Millisecond)
 			fmt.Println(key)
 			return controller.Result{}, nil
 		}
-	})
+	}))
 	log.Fatal("stopped: ", m.Run(ctx))
 }

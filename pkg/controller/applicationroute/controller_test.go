@@ -204,9 +204,9 @@ func (test reconcileCase) run(t *testing.T) {
 	client, gatewayClient := fake.NewSimpleClientset(route), test.newGatewayClient(route)
 	queue := controller.NewQueue("test", controller.Options{})
 	defer queue.ShutDown()
-	factory := informer.NewFactory(&rest.Config{})
-	c := New(gatewayClient, client, factory, queue, &record.FakeRecorder{}, Options{})
-	services := factory.InformersFor(corev1.SchemeGroupVersion.WithResource("services"))[0]
+	scope := informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}).NewScope(t.Context())
+	c := New(gatewayClient, client, scope, queue, &record.FakeRecorder{}, Options{})
+	services := scope.InformersFor(corev1.SchemeGroupVersion.WithResource("services"))[0]
 	err := errors.Join(
 		c.routes.GetIndexer().Add(route),
 		c.gateways.GetIndexer().Add(test.cachedGateway()),

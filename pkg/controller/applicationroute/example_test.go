@@ -1,6 +1,7 @@
 package applicationroute_test
 
 import (
+	"context"
 	"fmt"
 
 	"k8s.io/client-go/rest"
@@ -16,12 +17,12 @@ import (
 // New requests the informers that the controller needs permissions for. A program then starts the factory, waits for
 // the caches, and passes the controller's Reconcile to queue.Run.
 func ExampleNew() {
-	factory := informer.NewFactory(&rest.Config{}, "shop")
+	factory := informer.NewFactory(&rest.Config{}, informer.FactoryOptions{Namespaces: []string{"shop"}})
 	config := factory.ClientConfig()
 	queue := controller.NewQueue("applicationroute", controller.Options{})
 	defer queue.ShutDown()
 	applicationroute.New(gatewayclient.NewForConfigOrDie(config), versioned.NewForConfigOrDie(config),
-		factory, queue, &record.FakeRecorder{}, applicationroute.Options{})
+		factory.NewScope(context.Background()), queue, &record.FakeRecorder{}, applicationroute.Options{})
 
 	for _, i := range factory.Informers() {
 		fmt.Printf("%s %q\n", i.Resource().Resource, i.Namespace())

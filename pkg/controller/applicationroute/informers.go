@@ -22,36 +22,36 @@ import (
 // the same key, that only causes a needless reconcile.
 const byDependency = "dependency"
 
-func (c *Controller) setUpInformers(f *informer.Factory, queue *controller.Queue) {
+func (c *Controller) setUpInformers(scope *informer.Scope, queue *controller.Queue) {
 	core, gatewayAPI := corev1.SchemeGroupVersion, schema.GroupVersion(gatewayv1.GroupVersion)
 
-	c.routes = informer.Namespaced[*v1alpha1.ApplicationRoute](f, Resource,
-		informer.Options{Transform: informer.StripManagedFields})
+	c.routes = informer.Namespaced[*v1alpha1.ApplicationRoute](scope, Resource,
+		informer.Options{Sharded: true, Transform: informer.StripManagedFields})
 	c.routes.AddTypedIndexers(cache.TypedIndexers[*v1alpha1.ApplicationRoute]{byDependency: c.dependencyKeys})
 	c.routes.AddEventHandler(queue.EnqueueSelf())
 	routes := c.routes.GetIndexer()
 	enqueueDependents := queue.EnqueueByIndex(routes, byDependency)
 
-	c.httpRoutes = informer.Namespaced[*gatewayv1.HTTPRoute](f, gatewayAPI.WithResource("httproutes"),
+	c.httpRoutes = informer.Namespaced[*gatewayv1.HTTPRoute](scope, gatewayAPI.WithResource("httproutes"),
 		informer.Options{Optional: true, Transform: trimChild, Sharded: true})
 	c.httpRoutes.AddEventHandler(queue.EnqueueOwner(kind, routes))
 
 	// Not Sharded: Prune must find the ListenerSet of a route that has both changed its shard and lost its tlsSecret.
-	c.listenerSets = informer.Namespaced[*gatewayv1.ListenerSet](f, gatewayAPI.WithResource("listenersets"),
+	c.listenerSets = informer.Namespaced[*gatewayv1.ListenerSet](scope, gatewayAPI.WithResource("listenersets"),
 		informer.Options{Optional: true, Transform: trimChild})
 	c.listenerSets.AddEventHandler(queue.EnqueueOwner(kind, routes))
 
-	// Cluster-wide, because a shared Gateway is usually outside the namespaces of f.
-	c.gateways = informer.ClusterScoped[*gatewayv1.Gateway](f, gatewayAPI.WithResource("gateways"),
+	// Cluster-wide, because a shared Gateway is usually outside the namespaces of the Factory.
+	c.gateways = informer.ClusterScoped[*gatewayv1.Gateway](scope, gatewayAPI.WithResource("gateways"),
 		informer.Options{Optional: true, Transform: trimGateway})
 	c.gateways.AddEventHandler(gatewayHandler{enqueueDependents})
 
 	// GatewayClasses are few and rarely change, so they need no index.
-	c.classes = informer.ClusterScoped[*gatewayv1.GatewayClass](f, gatewayAPI.WithResource("gatewayclasses"),
+	c.classes = informer.ClusterScoped[*gatewayv1.GatewayClass](scope, gatewayAPI.WithResource("gatewayclasses"),
 		informer.Options{Optional: true, Transform: trimMetadata})
 	c.classes.AddEventHandler(queue.Enqueue(c.allRoutes))
 
-	services := informer.Namespaced[*corev1.Service](f, core.WithResource("services"),
+	services := informer.Namespaced[*corev1.Service](scope, core.WithResource("services"),
 		informer.Options{Transform: trimMetadata})
 	for _, i := range services.Informers() {
 		_ = i.SetTransform(toServicePorts) // fails only after the start
@@ -60,7 +60,7 @@ func (c *Controller) setUpInformers(f *informer.Factory, queue *controller.Queue
 	c.services = listers.New[*servicePorts](services.GetIndexer(), corev1.Resource("services"))
 
 	if c.options.TLSSecrets {
-		c.secrets = informer.Namespaced[*metav1.PartialObjectMetadata](f, core.WithResource("secrets"),
+		c.secrets = informer.Namespaced[*metav1.PartialObjectMetadata](scope, core.WithResource("secrets"),
 			informer.Options{Transform: trimMetadata})
 		c.secrets.AddEventHandler(enqueueDependents)
 	}

@@ -17,10 +17,10 @@ import (
 
 // A controller keeps a ConfigMap for each Service.
 func Example() {
-	kube, factory := fake.NewClientset(), informer.NewFactory(&rest.Config{})
+	kube, factory := fake.NewClientset(), informer.NewFactory(&rest.Config{}, informer.FactoryOptions{})
 
 	// In the controller's constructor:
-	cached := informer.Namespaced[*corev1.ConfigMap](factory, corev1.SchemeGroupVersion.WithResource("configmaps"),
+	cached := informer.Namespaced[*corev1.ConfigMap](factory.NewScope(context.Background()), corev1.SchemeGroupVersion.WithResource("configmaps"),
 		informer.Options{Transform: child.TrimMetadata})
 	configMaps := child.NewSet(corev1.SchemeGroupVersion.WithKind("Service"), cached, kube.CoreV1().ConfigMaps, "addresses")
 

@@ -183,7 +183,8 @@ func newSet(t *testing.T, script []call, cached ...object) (*child.Set[object], 
 
 // newInformer returns an informer for objects of any kind. Its resource only shows in error messages.
 func newInformer() *informer.Shared[object] {
-	return informer.Namespaced[object](informer.NewFactory(&rest.Config{}), configMaps, informer.Options{})
+	scope := informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}).NewScope(context.Background())
+	return informer.Namespaced[object](scope, configMaps, informer.Options{})
 }
 
 // The frequent requests, as scriptedServer records them. Each write shows its preconditions.

@@ -71,7 +71,7 @@ func (s *Set[T]) appliedGeneration(owner metav1.Object, child T) int64 {
 // confirmOwner reads the owner from the API server, which also updates its listers, and returns ErrOwnerStale if it has
 // changed in a way that matters to its children. It returns false without an error if no informer has the owner.
 func (s *Set[T]) confirmOwner(ctx context.Context, owner metav1.Object) (confirmed bool, _ error) {
-	live, err := s.cached.Factory().Refresh(ctx, owner)
+	live, err := s.cached.Scope().Factory().Refresh(ctx, owner)
 	switch {
 	case apierrors.IsNotFound(err):
 		return false, fmt.Errorf("%w: it is gone, or no longer selected by this process", ErrOwnerStale)

@@ -38,10 +38,10 @@ func TestOwnerIsConfirmedBeforeAChildIsCreatedAgain(t *testing.T) {
 					return next.RoundTrip(r)
 				})
 			})
-			factory := informer.NewFactory(config, namespace)
+			factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: []string{namespace}})
 			owners := corev1.SchemeGroupVersion.WithResource("serviceaccounts")
-			informer.Namespaced[*corev1.ServiceAccount](factory, owners, informer.Options{})
-			cached := informer.Namespaced[*corev1.Secret](factory, secrets, informer.Options{})
+			informer.Namespaced[*corev1.ServiceAccount](factory.NewScope(t.Context()), owners, informer.Options{})
+			cached := informer.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secrets, informer.Options{})
 			set := child.NewSet(ownerKind, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
 			startInformers(t, factory)
 
@@ -97,9 +97,9 @@ func TestOwnerIsConfirmedBeforeAChildIsCreatedAgain(t *testing.T) {
 // After a restore of etcd, a reconcile may still apply the owner from before it.
 func TestChildOfALostGenerationDoesNotBlockItsOwner(t *testing.T) {
 	f, ctx := newFixture(t, secrets), t.Context()
-	factory := informer.NewFactory(plane.ForTest(t).Config(), f.owner.Namespace)
-	informer.Namespaced[*corev1.ServiceAccount](factory, corev1.SchemeGroupVersion.WithResource("serviceaccounts"), informer.Options{})
-	cached := informer.Namespaced[*corev1.Secret](factory, secrets, informer.Options{})
+	factory := informer.NewFactory(plane.ForTest(t).Config(), informer.FactoryOptions{Namespaces: []string{f.owner.Namespace}})
+	informer.Namespaced[*corev1.ServiceAccount](factory.NewScope(t.Context()), corev1.SchemeGroupVersion.WithResource("serviceaccounts"), informer.Options{})
+	cached := informer.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secrets, informer.Options{})
 	set := child.NewSet(ownerKind, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
 	startInformers(t, factory)
 

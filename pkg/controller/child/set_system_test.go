@@ -62,10 +62,8 @@ func TestNoChildIsCreatedForADeletedOwner(t *testing.T) {
 // startInformers runs the informers of factory until the test ends, and waits until they have synced.
 func startInformers(t *testing.T, factory *informer.Factory) {
 	t.Helper()
-	if err := factory.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	poll.Eventually(t, "the caches to sync", func() error { return factory.SyncError(metav1.NamespaceAll) })
+	factory.Start(t.Context())
+	poll.Eventually(t, "the caches to sync", func() error { return informer.SyncError(metav1.NamespaceAll, factory.Informers()...) })
 }
 
 func TestCreatedJobIsListedAtOnceAndPrunedWithItsPod(t *testing.T) {
@@ -74,9 +72,9 @@ func TestCreatedJobIsListedAtOnceAndPrunedWithItsPod(t *testing.T) {
 	var watches watchGate
 	config := plane.ForTest(t).Config()
 	config.Wrap(watches.wrap)
-	factory := informer.NewFactory(config, f.owner.Namespace)
+	factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: []string{f.owner.Namespace}})
 	kube := kubernetes.NewForConfigOrDie(factory.ClientConfig())
-	cached := informer.Namespaced[*batchv1.Job](factory, batchv1.SchemeGroupVersion.WithResource("jobs"), informer.Options{})
+	cached := informer.Namespaced[*batchv1.Job](factory.NewScope(t.Context()), batchv1.SchemeGroupVersion.WithResource("jobs"), informer.Options{})
 	jobs := child.NewSet(ownerKind, cached, kube.BatchV1().Jobs, fieldManager)
 	startInformers(t, factory)
 
@@ -165,12 +163,12 @@ func TestChildOfAnotherNameOrScopeIsRecreated(t *testing.T) {
 	roleName := namespace + "-admin"
 	kind := corev1.SchemeGroupVersion.WithKind("Namespace")
 
-	factory := informer.NewFactory(control.Config())
-	owners := informer.ClusterScoped[*corev1.Namespace](factory, corev1.SchemeGroupVersion.WithResource("namespaces"),
+	factory := informer.NewFactory(control.Config(), informer.FactoryOptions{})
+	owners := informer.ClusterScoped[*corev1.Namespace](factory.NewScope(t.Context()), corev1.SchemeGroupVersion.WithResource("namespaces"),
 		informer.Options{LabelSelector: corev1.LabelMetadataName + "=" + namespace})
-	cachedRoles := informer.ClusterScoped[*rbacv1.ClusterRole](factory, rbacv1.SchemeGroupVersion.WithResource("clusterroles"),
+	cachedRoles := informer.ClusterScoped[*rbacv1.ClusterRole](factory.NewScope(t.Context()), rbacv1.SchemeGroupVersion.WithResource("clusterroles"),
 		informer.Options{})
-	cachedSecrets := informer.Namespaced[*corev1.Secret](factory, secrets, informer.Options{})
+	cachedSecrets := informer.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secrets, informer.Options{})
 
 	queue := controller.NewQueue("", controller.Options{})
 	t.Cleanup(queue.ShutDown)

@@ -109,10 +109,14 @@ func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object, live diag
 // requestURL matches the prefix of net/http's errors, which is long and differs for each request.
 var requestURL = regexp.MustCompile(`^Get "\S+": `)
 
+func (w watch) describeError(namespace string) string {
+	return "the cache of " + w.Resource + w.location(namespace) + " is stale: " + requestURL.ReplaceAllString(w.Error, "")
+}
+
 // diagnoseCaches returns the problem of the informers that an object depends on, if any.
 func (s *snapshot) diagnoseCaches(key cache.ObjectName) diagnosis {
 	cachesObject := func(w watch) bool {
-		return w.Resource == s.resource && (w.Namespace == "" || w.Namespace == key.Namespace)
+		return w.Resource == s.resource && w.Cluster == s.cluster && (w.Namespace == "" || w.Namespace == key.Namespace)
 	}
 	if key.Namespace != "" && !slices.ContainsFunc(s.watches, cachesObject) {
 		return diagnosis{Verdict: unknown, Stage: atWatch, Why: "this controller does not watch namespace " + key.Namespace,
@@ -123,9 +127,9 @@ func (s *snapshot) diagnoseCaches(key cache.ObjectName) diagnosis {
 		case !w.affects(key.Namespace):
 		case w.Error != "":
 			return diagnosis{Verdict: broken, Stage: atWatch,
-				Why: "the cache of " + w.Resource + w.location(key.Namespace) + " is stale: " + requestURL.ReplaceAllString(w.Error, ""),
+				Why: w.describeError(key.Namespace),
 				Do:  "Fix the connection or the permission. The controller then continues by itself."}
-		case w.Resource == s.resource && w.Failed[key] != "":
+		case w.Resource == s.resource && w.Cluster == s.cluster && w.Failed[key] != "":
 			return diagnosis{Verdict: broken, Stage: atCache, Why: "its changes may not be enqueued: " + w.Failed[key]}
 		}
 	}

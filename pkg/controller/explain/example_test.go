@@ -1,7 +1,9 @@
 package explain_test
 
 import (
+	"context"
 	"fmt"
+	"log"
 	"net/http/httptest"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,14 +16,17 @@ import (
 
 func ExampleHandler() {
 	config := &rest.Config{}
-	factory := informer.NewFactory(config)
-	nodes := informer.ClusterScoped[*corev1.Node](factory, corev1.SchemeGroupVersion.WithResource("nodes"), informer.Options{})
+	factory := informer.NewFactory(config, informer.FactoryOptions{})
+	nodes := informer.ClusterScoped[*corev1.Node](factory.NewScope(context.Background()), corev1.SchemeGroupVersion.WithResource("nodes"), informer.Options{})
 	queue := controller.NewQueue("node", controller.Options{Workers: 2})
 	defer queue.ShutDown()
 
 	// A program passes the handler to http.ListenAndServe("localhost:8082", handler).
-	handler := explain.Handler(config, nil,
-		explain.Controller{Resource: nodes.Resource(), Queue: queue, Informers: factory.Informers()})
+	handler, err := explain.NewHandler(config, nil, factory.Monitor())
+	if err != nil {
+		log.Fatal(err)
+	}
+	handler.Add(explain.Controller{Resource: nodes.Resource(), Queue: queue, Informers: nodes.Informers()})
 
 	response := httptest.NewRecorder()
 	handler.ServeHTTP(response, httptest.NewRequest("GET", "http://localhost/debug/queue", nil))

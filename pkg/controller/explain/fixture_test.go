@@ -140,13 +140,25 @@ func start(t *testing.T, s setup) *fixture {
 	}
 
 	queue := newQueue(t, "webapp")
-	handler := Handler(config, s.leader, Controller{
+	handler := newHandler(t, config, s.leader, Controller{
 		Resource:   webAppResource,
 		Queue:      queue,
 		Informers:  []*informer.Informer{webApps},
 		ShardLease: func(shard string) cache.ObjectName { return cache.NewObjectName("system", "shard-"+shard) },
 	})
 	return &fixture{handler: handler, server: server, informer: webApps, queue: queue}
+}
+
+func newHandler(t testing.TB, config *rest.Config, leader *leaderelection.LeaderElector, controllers ...Controller) *Handler {
+	t.Helper()
+	handler, err := NewHandler(config, leader, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range controllers {
+		handler.Add(c)
+	}
+	return handler
 }
 
 // newQueue returns a queue that is shut down when the test ends.

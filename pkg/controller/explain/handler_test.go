@@ -63,7 +63,7 @@ func TestStatusCodes(t *testing.T) {
 }
 
 func TestRequestsFromOtherSitesAreRejected(t *testing.T) {
-	handler := Handler(&rest.Config{}, nil)
+	handler := newHandler(t, &rest.Config{}, nil)
 	tests := []struct {
 		name        string
 		method, url string
@@ -114,7 +114,7 @@ func TestKindSelectsTheController(t *testing.T) {
 		resource := schema.ParseGroupResource(name).WithVersion("v1")
 		controllers = append(controllers, Controller{Resource: resource, Queue: newQueue(t, fmt.Sprint("queue-", n))})
 	}
-	handler := Handler(&rest.Config{}, nil, controllers...)
+	handler := newHandler(t, &rest.Config{}, nil, controllers...)
 	tests := []struct{ name, kind, want string }{
 		{"the default is the first", "", "proxies.example.com"},
 		{"singular in -y", "proxy", "proxies.example.com"},
@@ -291,7 +291,7 @@ func TestQueueCountsAllKeysAndLists20OfEachPriority(t *testing.T) {
 		q.AddWithPriority(cache.NewObjectName("prod", fmt.Sprint("listed-", n)), controller.Low)
 		q.AddWithPriority(cache.NewObjectName("prod", fmt.Sprint("edited-", n)), controller.High)
 	}
-	handler := Handler(&rest.Config{}, nil, Controller{Resource: webAppResource, Queue: q})
+	handler := newHandler(t, &rest.Config{}, nil, Controller{Resource: webAppResource, Queue: q})
 	type summary struct {
 		Count   map[string]int
 		Entries []struct{ Priority string }

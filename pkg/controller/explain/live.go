@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
@@ -27,7 +28,11 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	live, err := v.dynamic.Resource(v.Resource).Namespace(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
+	kube, dynamicClient, err := v.clients()
+	if err != nil {
+		return diagnosis{}, err
+	}
+	live, err := dynamicClient.Resource(v.Resource).Namespace(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return v.awaitVersion(ctx, key, ""), nil
 	} else if err != nil {
@@ -55,7 +60,7 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	if d := diagnoseStatus(controller.Entry{}, live); d.Stage != atStatus || d.Verdict == converged {
 		return diagnosis{}, nil
 	}
-	return v.queryPods(ctx, live)
+	return queryPods(ctx, kube, live)
 }
 
 // queryShard explains an object of another shard. The diagnosis is valid even if that shard's Lease cannot be read.
@@ -68,11 +73,11 @@ func (v *controllerView) queryShard(ctx context.Context, live metav1.Object) (di
 	} else if shard == "" {
 		return diagnosis{Verdict: blocked, Stage: atCache, Why: "no shard selects the empty label " + informer.ShardLabel}, nil
 	}
-	if v.ShardLease == nil || v.leader == nil {
+	if v.ShardLease == nil || v.handler.leader == nil {
 		return d, nil
 	}
 	key := v.ShardLease(shard)
-	lease, err := v.kube.CoordinationV1().Leases(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
+	lease, err := v.handler.kube.CoordinationV1().Leases(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return d, err
 	}
@@ -112,13 +117,13 @@ func versionOf(o metav1.Object) string {
 }
 
 // queryPods finds a pod that is not ready, if possible one that time will not help.
-func (v *controllerView) queryPods(ctx context.Context, live *unstructured.Unstructured) (found diagnosis, _ error) {
+func queryPods(ctx context.Context, kube kubernetes.Interface, live *unstructured.Unstructured) (found diagnosis, _ error) {
 	selector, _, _ := unstructured.NestedString(live.Object, "status", "selector")
 	if selector == "" {
 		return diagnosis{}, nil
 	}
 	options := metav1.ListOptions{LabelSelector: selector, Limit: 500}
-	pods, err := v.kube.CoreV1().Pods(live.GetNamespace()).List(ctx, options)
+	pods, err := kube.CoreV1().Pods(live.GetNamespace()).List(ctx, options)
 	if err != nil {
 		return diagnosis{}, err
 	}

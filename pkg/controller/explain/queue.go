@@ -16,11 +16,11 @@ import (
 
 // queue summarizes a work queue. It counts queued keys by priority and the others by state, and lists 20 of each.
 type queue struct {
-	Kind    string
-	Workers int
-	Count   map[string]int
-	Entries []controller.Entry
-	Usage   usage
+	Kind, Name string // of the resource and of the controller
+	Workers    int
+	Count      map[string]int
+	Entries    []controller.Entry
+	Usage      usage
 }
 
 type queues []queue
@@ -32,7 +32,7 @@ func (all views) queues(namespace string) (qs queues) {
 	}
 	for _, v := range all {
 		entries := v.Queue.Entries()
-		q := queue{Kind: v.name(), Workers: v.Queue.Options.Workers, Count: map[string]int{}}
+		q := queue{Kind: v.name(), Name: v.Queue.Name, Workers: v.Queue.Options.Workers, Count: map[string]int{}}
 		q.Usage = recentUsage(v.Queue.Recent(), entries, isShown)
 		for _, e := range entries {
 			if !isShown(e.Key) {
@@ -56,8 +56,12 @@ func (all queues) String() string {
 	var text strings.Builder
 	for _, q := range all {
 		queued := q.Count["High"] + q.Count["Normal"] + q.Count["Low"]
+		title := q.Kind
+		if slices.ContainsFunc(all, func(other queue) bool { return other.Kind == q.Kind && other.Name != q.Name }) {
+			title += " (" + q.Name + ")"
+		}
 		fmt.Fprintf(&text, "%s: %d processing on %d workers, %d queued, %d delayed\n",
-			q.Kind, q.Count["Processing"], q.Workers, queued, q.Count["Delayed"])
+			title, q.Count["Processing"], q.Workers, queued, q.Count["Delayed"])
 		table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 		for _, state := range []controller.State{controller.Processing, controller.Queued, controller.Delayed, controller.Idle} {
 			for _, e := range q.Entries {

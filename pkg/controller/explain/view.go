@@ -1,8 +1,11 @@
 package explain
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 	"strings"
+	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -18,11 +21,13 @@ import (
 
 // Controller describes one controller to a Handler.
 type Controller struct {
-	// Resource is what the keys of Queue name.
+	// Resource is what the keys of Queue name. It is empty if they name something outside Kubernetes.
 	Resource schema.GroupVersionResource
+	// Cluster is the Factory of the cluster in which those objects are. The default is the Handler's own cluster.
+	Cluster *informer.Factory
 	// Queue is the controller's work queue.
 	Queue *controller.Queue
-	// Informers are all that the controller reads, including those of Resource.
+	// Informers are those without which it reconciles nothing. The first ones of Resource in Cluster have its objects.
 	Informers []*informer.Informer
 	// ShardLease returns the leader election Lease of a shard, where "" is the default shard. Without it or
 	// without leader election, an explanation does not say whether another shard is running.
@@ -32,9 +37,12 @@ type Controller struct {
 // controllerView is a Controller with the state that is needed to explain its objects.
 type controllerView struct {
 	Controller
-	leader  *leaderelection.LeaderElector // nil without leader election
-	kube    kubernetes.Interface
-	dynamic dynamic.Interface
+	handler *Handler
+
+	otherCluster sync.Once // sets the three fields below
+	kube         kubernetes.Interface
+	dynamic      dynamic.Interface
+	clientErr    error
 
 	// live has recent results of queryLive, so that the page's list agrees with an explanation. The key is an
 	// objectVersion, so a result no longer applies once its object has changed.
@@ -46,12 +54,37 @@ type objectVersion struct {
 	version string
 }
 
-func (v *controllerView) name() string { return v.Resource.GroupResource().String() }
+// name returns the resource, or else the name of the controller.
+func (v *controllerView) name() string {
+	return cmp.Or(v.Resource.GroupResource().String(), v.Queue.Name)
+}
+
+func (v *controllerView) cluster() string {
+	if v.Cluster == nil {
+		return ""
+	}
+	return v.Cluster.Cluster()
+}
+
+// clients returns those for the cluster of the objects.
+func (v *controllerView) clients() (kubernetes.Interface, dynamic.Interface, error) {
+	if v.cluster() == "" {
+		return v.handler.kube, v.handler.dynamic, nil
+	}
+	v.otherCluster.Do(func() {
+		config := v.Cluster.ClientConfig()
+		var kubeErr, dynamicErr error
+		v.kube, kubeErr = kubernetes.NewForConfig(config)
+		v.dynamic, dynamicErr = dynamic.NewForConfig(config)
+		v.clientErr = cmp.Or(kubeErr, dynamicErr)
+	})
+	return v.kube, v.dynamic, v.clientErr
+}
 
 // primary returns the first informer of Resource that watches a namespace, or nil.
 func (v *controllerView) primary(namespace string) *informer.Informer {
 	for _, i := range v.Informers {
-		if i.Resource() == v.Resource && (i.Namespace() == "" || i.Namespace() == namespace) {
+		if i.Resource() == v.Resource && i.Cluster() == v.cluster() && (i.Namespace() == "" || i.Namespace() == namespace) {
 			return i
 		}
 	}
@@ -86,7 +119,9 @@ func (v *controllerView) object(key cache.ObjectName) metav1.Object {
 type snapshot struct {
 	resource string
 	standby  diagnosis // of all objects, while this process is not the leader
+	cluster  string
 	watches  []watch
+	others   []watch // that the controller does not require, if they are stale or of another cluster
 	entries  map[cache.ObjectName]controller.Entry
 }
 
@@ -96,18 +131,30 @@ type watch struct {
 	affects func(namespace string) bool
 }
 
-// location tells the cache apart from those of an object's own namespace.
+// location tells the cache apart from those of an object's own namespace, in the process's own cluster.
 func (w watch) location(namespace string) string {
-	if w.Namespace == "" || w.Namespace == namespace {
-		return ""
+	var location string
+	if w.Namespace != "" && w.Namespace != namespace {
+		location += " in namespace " + w.Namespace
 	}
-	return " in namespace " + w.Namespace
+	if w.Cluster != "" {
+		location += " in cluster " + w.Cluster
+	}
+	return location
 }
 
 func (v *controllerView) snapshot() *snapshot {
-	s := &snapshot{resource: v.name(), standby: standby(v.leader), entries: map[cache.ObjectName]controller.Entry{}}
+	s := &snapshot{resource: v.name(), cluster: v.cluster(), standby: standby(v.handler.leader), entries: map[cache.ObjectName]controller.Entry{}}
 	for _, i := range v.Informers {
 		s.watches = append(s.watches, watch{Status: i.Status(), affects: i.IsNeededFor})
+	}
+	for _, i := range v.handler.monitor.Informers() {
+		if slices.Contains(v.Informers, i) {
+			continue
+		}
+		if status := i.Status(); status.Error != "" || status.Cluster != "" {
+			s.others = append(s.others, watch{Status: status, affects: i.IsNeededFor})
+		}
 	}
 	for _, e := range v.Queue.Entries() {
 		s.entries[e.Key] = e

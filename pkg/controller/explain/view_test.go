@@ -112,29 +112,27 @@ func TestAStaleCacheMarksTheObjectsThatNeedIt(t *testing.T) {
 					webApps + "test/webapps": v1alpha1.WebAppList{ListMeta: listed, Items: []v1alpha1.WebApp{}},
 				}}
 				config := &rest.Config{Host: "http://apiserver", Transport: secretsServer{server, test.forbidden}}
-				factory := informer.NewFactory(config, test.namespaces...)
+				factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: test.namespaces})
 				c := Controller{Resource: webAppResource, Queue: newQueue(t, "webapp")}
 				if test.clusterWide {
-					informer.ClusterScoped[*v1alpha1.WebApp](factory, webAppResource, informer.Options{})
+					informer.ClusterScoped[*v1alpha1.WebApp](factory.NewScope(t.Context()), webAppResource, informer.Options{})
 				} else {
-					informer.Namespaced[*v1alpha1.WebApp](factory, webAppResource, informer.Options{})
+					informer.Namespaced[*v1alpha1.WebApp](factory.NewScope(t.Context()), webAppResource, informer.Options{})
 				}
 				for _, options := range test.secrets {
-					informer.Namespaced[*corev1.Secret](factory, corev1.SchemeGroupVersion.WithResource("secrets"), options)
+					informer.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), corev1.SchemeGroupVersion.WithResource("secrets"), options)
 				}
 				c.Informers = factory.Informers()
 				ctx, cancel := context.WithCancel(t.Context())
 				defer synctest.Wait()
 				defer cancel()
-				if err := factory.Start(ctx); err != nil {
-					t.Fatal(err)
-				}
+				factory.Start(ctx)
 				synctest.Wait()
-				if err := factory.SyncError("prod"); (err != nil) != (test.wantStale != "") {
+				if err := informer.SyncError("prod", c.Informers...); (err != nil) != (test.wantStale != "") {
 					t.Errorf("got the SyncError %v, want it to agree that %q is stale", err, test.wantStale)
 				}
 
-				handler := Handler(config, nil, c)
+				handler := newHandler(t, config, nil, c)
 				page := getJSON[struct{ Objects []diagnosis }](t, handler, "/debug/pipeline")
 				terminal := getJSON[diagnosis](t, handler, "/debug/explain?key=prod/web&format=json")
 

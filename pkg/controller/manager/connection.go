@@ -50,7 +50,3 @@ func roundTripAndRead(next http.RoundTripper, r *http.Request) (*http.Response, 
 	response.Body = io.NopCloser(bytes.NewReader(body))
 	return response, nil
 }
-
-type roundTripperFunc func(*http.Request) (*http.Response, error)
-
-func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

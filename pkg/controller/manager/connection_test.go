@@ -82,7 +82,6 @@ func TestOnlyAFailureOfTheServerClosesTheConnectionOfALeaseRequest(t *testing.T)
 					if err != nil {
 						t.Fatal(err)
 					}
-					defer m.events.Shutdown()
 					ctx, cancel := context.WithCancel(t.Context())
 					time.AfterFunc(test.cancelAfter, cancel)
 

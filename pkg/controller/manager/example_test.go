@@ -2,7 +2,6 @@ package manager_test
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"log"
 	"net/http"
@@ -24,24 +23,23 @@ func Example() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 
-	o := manager.NewOptions("example", new(flag.FlagSet)) // or flag.CommandLine, followed by flag.Parse
-	o.Config = &rest.Config{Host: server.URL}
-	o.LeaderElection, o.CanaryInterval = false, 0
-	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", "", ""
-	m, err := manager.New(o)
+	m, err := manager.New(&manager.Options{Name: "example", Config: &rest.Config{Host: server.URL}, DisableLeaderElection: true, DisableCanary: true})
 	if err != nil {
 		log.Fatal(err)
 	}
 
-	nodes := corev1.SchemeGroupVersion.WithResource("nodes")
-	m.Add("node", nodes, controller.Options{}, func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-		informer.ClusterScoped[*corev1.Node](f, nodes, informer.Options{}).AddEventHandler(queue.EnqueueSelf())
-		return func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+	setUp := func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		nodes := informer.ClusterScoped[*corev1.Node](scope, corev1.SchemeGroupVersion.WithResource("nodes"), informer.Options{})
+		nodes.AddEventHandler(queue.EnqueueSelf())
+		return nodes, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 			fmt.Println("reconciling", key)
 			cancel()
 			return controller.Result{}, nil
 		}
-	})
+	}
+	if err := m.Add(ctx, "node", controller.Options{}, setUp); err != nil {
+		log.Fatal(err)
+	}
 	fmt.Println(m.Run(ctx))
 	// Output:
 	// reconciling worker

@@ -25,7 +25,6 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 func TestMain(m *testing.M) {
@@ -97,20 +96,27 @@ func newReplica(t *testing.T, server http.RoundTripper, args ...string) *replica
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(m.events.Shutdown)
 	return &replica{Manager: m, t: t, done: make(chan struct{})}
 }
 
 // addController adds a controller of WebApps. If reconcile is nil, every reconcile succeeds.
 func (r *replica) addController(name string, o controller.Options, reconcile controller.ReconcileFunc) {
 	if reconcile == nil {
-		reconcile = func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }
+		reconcile = succeed
 	}
-	r.Add(name, webApps, o, func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-		r.t.Cleanup(queue.ShutDown) // only a leader does that itself
-		informer.Namespaced[*v1alpha1.WebApp](f, webApps, informer.Options{}).AddEventHandler(queue.EnqueueSelf())
-		return reconcile
-	})
+	r.mustAdd(name, o, reconcileWebApps(reconcile))
+}
+
+// mustAdd adds a controller that stops with the test.
+func (r *replica) mustAdd(name string, o controller.Options, setup SetupFunc) {
+	r.t.Helper()
+	if err := r.Add(r.t.Context(), name, o, setup); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func succeed(context.Context, cache.ObjectName) (controller.Result, error) {
+	return controller.Result{}, nil
 }
 
 // start calls Run in the background, and gives it a second to sync and to reconcile.
@@ -153,7 +159,7 @@ func (r *replica) result() error {
 func (r *replica) checkReconciled(when string, want ...string) {
 	r.t.Helper()
 	var got []string
-	for _, outcome := range r.controllers[0].queue.Recent() {
+	for _, outcome := range r.listControllers()[0].queue.Recent() {
 		if outcome.Result == controller.ResultSuccess {
 			got = append(got, outcome.Key.String())
 		}
@@ -180,13 +186,11 @@ const (
 	debugAddress   = "localhost:8082"
 )
 
-// get calls the handler that Run would serve at an address. Run must have started.
+// get calls the handler that Run would serve at an address.
 func (r *replica) get(address, path string) *httptest.ResponseRecorder {
-	r.options.HealthAddress, r.options.MetricsAddress, r.options.DebugAddress = healthAddress, metricsAddress, debugAddress
-	servers := r.servers()
-	server := servers[slices.IndexFunc(servers, func(s *http.Server) bool { return s.Addr == address })]
+	handler := map[string]http.Handler{healthAddress: r.HealthHandler(), metricsAddress: r.MetricsHandler(), debugAddress: r.DebugHandler()}[address]
 	response := httptest.NewRecorder()
-	server.Handler.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "http://"+address+path, nil))
+	handler.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "http://"+address+path, nil))
 	return response
 }
 

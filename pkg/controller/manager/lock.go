@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -84,4 +85,38 @@ func (l *timedLock) write(ctx context.Context, r resourcelock.LeaderElectionReco
 	}
 	l.timer = time.AfterFunc(time.Until(deadline), l.abandon)
 	return nil
+}
+
+// leaseLabels are the labels by which kubectl steadwatch finds the leader for an object. They grow while the elector runs.
+type leaseLabels struct {
+	mu  sync.Mutex
+	all map[string]string
+}
+
+func (l *leaseLabels) set(key, value string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all[key] = value
+}
+
+func (l *leaseLabels) clone() map[string]string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return maps.Clone(l.all)
+}
+
+// labeledLock writes the current labels with each record.
+type labeledLock struct {
+	*resourcelock.LeaseLock
+	labels *leaseLabels
+}
+
+func (l labeledLock) Create(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
+	l.Labels = l.labels.clone()
+	return l.LeaseLock.Create(ctx, r)
+}
+
+func (l labeledLock) Update(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
+	l.Labels = l.labels.clone()
+	return l.LeaseLock.Update(ctx, r)
 }

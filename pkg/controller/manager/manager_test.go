@@ -25,65 +25,6 @@ import (
 // maxListBackoff is the longest time for which an informer waits after a failed list.
 const maxListBackoff = 30 * time.Second
 
-func TestRunReturnsErrorsOfTheSetup(t *testing.T) {
-	tests := []struct {
-		name       string
-		controller string // the one that exists is named first
-		setup      func(*informer.Factory, *controller.Queue)
-		wantErr    string
-	}{
-		{
-			name:       "duplicate name",
-			controller: "first",
-			wantErr:    "controller first is added twice",
-		},
-		{
-			name:       "no informer for the controller's resource",
-			controller: "second",
-			setup:      func(*informer.Factory, *controller.Queue) {},
-			wantErr:    "controller second: its setup must request an informer for webapps.platform.tejo.dev",
-		},
-		{
-			name:       "unknown index",
-			controller: "second",
-			setup: func(f *informer.Factory, queue *controller.Queue) {
-				queue.EnqueueByIndex(informer.Namespaced[*v1alpha1.WebApp](f, webApps, informer.Options{}).GetIndexer(), "secret")
-			},
-			wantErr: `index "secret" does not exist`,
-		},
-		{
-			name:       "invalid label selector",
-			controller: "second",
-			setup: func(f *informer.Factory, _ *controller.Queue) {
-				informer.Namespaced[*v1alpha1.WebApp](f, webApps, informer.Options{LabelSelector: "a in"})
-			},
-			wantErr: "informer for webapps.platform.tejo.dev",
-		},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				server := newAPIServer()
-				r := newReplica(t, server)
-				r.addController("first", controller.Options{}, nil)
-				setup := func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-					t.Cleanup(queue.ShutDown)
-					test.setup(f, queue)
-					return nil
-				}
-				r.Add(test.controller, webApps, controller.Options{}, setup)
-
-				r.start()
-
-				checkError(t, "Run", r.result(), test.wantErr)
-				if got := len(server.list("leases")); got != 0 {
-					t.Errorf("got %d Leases, want none", got)
-				}
-			})
-		})
-	}
-}
-
 func TestRunFailsIfAnAddressIsTaken(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -147,11 +88,10 @@ func TestOptionsOfAControllerOverrideTheFlags(t *testing.T) {
 func TestWatchIdleTimeoutIsForInformersWithoutTheirOwn(t *testing.T) {
 	r := newReplica(t, newAPIServer(), "--watch-idle-timeout=5s")
 
-	r.Add("webapp", webApps, controller.Options{}, func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-		t.Cleanup(queue.ShutDown)
-		informer.Namespaced[*v1alpha1.WebApp](f, webApps, informer.Options{})
-		informer.Namespaced[*corev1.ConfigMap](f, configMaps, informer.Options{IdleTimeout: time.Minute})
-		return nil
+	r.mustAdd("webapp", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+		primary := informer.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{Sharded: true})
+		informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{IdleTimeout: time.Minute})
+		return primary, succeed
 	})
 
 	var got []string
@@ -216,10 +156,11 @@ func TestForbiddenListHoldsUpOnlyItsNamespace(t *testing.T) {
 		}
 		server.reject(func(r request) bool { return r.resource == "secrets" && r.namespace == "forbidden" })
 		r := newReplica(t, server, "--namespaces=allowed,forbidden")
-		r.Add("webapp", webApps, controller.Options{}, func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-			informer.Namespaced[*v1alpha1.WebApp](f, webApps, informer.Options{}).AddEventHandler(queue.EnqueueSelf())
-			informer.Namespaced[*corev1.Secret](f, corev1.SchemeGroupVersion.WithResource("secrets"), informer.Options{})
-			return func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }
+		r.mustAdd("webapp", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+			primary := informer.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
+			primary.AddEventHandler(queue.EnqueueSelf())
+			informer.Namespaced[*corev1.Secret](scope, corev1.SchemeGroupVersion.WithResource("secrets"), informer.Options{})
+			return primary, succeed
 		})
 		r.start()
 

@@ -18,7 +18,7 @@ func TestDefaultOptions(t *testing.T) {
 	want := &Options{
 		Name:                 "test",
 		Version:              "dev",
-		LeaderElection:       true,
+		HandleSignals:        true,
 		LeaseDuration:        15 * time.Second,
 		CanaryInterval:       time.Minute,
 		CanaryUnhealthyAfter: 5 * time.Minute,

@@ -30,35 +30,35 @@ func (o *Options) shardLease(shard string) cache.ObjectName {
 	return cache.NewObjectName(o.LeaderElectionNamespace, other.leaseName())
 }
 
-// restrictToShard adds this process's shard to an informer's label selector.
-func (o *Options) restrictToShard(options *informer.Options) {
-	if o.isNamedShard() {
-		addRequirement(options, informer.ShardLabel+"="+o.Shard)
-	} else if o.Shard != allShards {
-		addRequirement(options, "!"+informer.ShardLabel)
+// shardSelector returns the label selector of this process's shard.
+func (o *Options) shardSelector() string {
+	switch o.Shard {
+	case allShards:
+		return ""
+	case "":
+		return "!" + informer.ShardLabel
 	}
+	return informer.ShardLabel + "=" + o.Shard
 }
 
-func addRequirement(options *informer.Options, requirement string) {
-	options.LabelSelector = strings.TrimPrefix(options.LabelSelector+","+requirement, ",")
-}
-
-// watchOtherShards returns informers for the name and shard of each object that a primary informer would cache if it
-// had no shard label. They make an object visible whose shard is not running.
-func (m *Manager) watchOtherShards(c *managed, primary informer.Options) []*informer.Informer {
+// watchOtherShards returns informers for the name and shard of each object that a primary informer would cache if it had no
+// shard label. They make an object visible whose shard is not running. Only the default shard has them.
+func (m *Manager) watchOtherShards(primary Primary) []*informer.Informer {
+	requested := primary.Options()
+	if m.options.Shard != "" || !requested.Sharded {
+		return nil
+	}
 	o := informer.Options{
-		Namespace:     primary.Namespace,
-		LabelSelector: primary.LabelSelector,
-		FieldSelector: primary.FieldSelector,
-		Optional:      primary.Optional,
+		Namespace:     requested.Namespace,
+		LabelSelector: strings.TrimPrefix(requested.LabelSelector+","+informer.ShardLabel, ","),
+		FieldSelector: requested.FieldSelector,
+		Optional:      requested.Optional,
 		Transform:     keepShardLabel,
-		IdleTimeout:   m.options.WatchIdleTimeout,
 	}
-	addRequirement(&o, informer.ShardLabel)
-	if c.primary[0].Namespace() == metav1.NamespaceAll {
-		return informer.ClusterScoped[*metav1.PartialObjectMetadata](m.factory, c.resource, o).Informers()
+	if primary.Informers()[0].Namespace() == metav1.NamespaceAll {
+		return informer.ClusterScoped[*metav1.PartialObjectMetadata](primary.Scope(), primary.Resource(), o).Informers()
 	}
-	return informer.Namespaced[*metav1.PartialObjectMetadata](m.factory, c.resource, o).Informers()
+	return informer.Namespaced[*metav1.PartialObjectMetadata](primary.Scope(), primary.Resource(), o).Informers()
 }
 
 func keepShardLabel(o informer.Object) {

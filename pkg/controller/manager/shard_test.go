@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -16,9 +17,9 @@ func TestShardDecidesTheSelectorAndTheLease(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			o := parseOptions(t, "--shard="+test.shard)
-			options := informer.Options{LabelSelector: test.selector}
-			o.restrictToShard(&options)
+			r := newReplica(t, newAPIServer(), "--shard="+test.shard)
+			o, requested := r.options, informer.Options{LabelSelector: test.selector, Sharded: true}
+			options := informer.Namespaced[*v1alpha1.WebApp](r.factory.NewScope(t.Context()), webApps, requested).Informers()[0].Options()
 			if options.LabelSelector != test.wantSelector {
 				t.Errorf("got the selector %q, want %q", options.LabelSelector, test.wantSelector)
 			}

@@ -111,13 +111,12 @@ func startReader(t *testing.T, server *apiServer) (reads *sync.Map) {
 		reads.LoadOrStore(reader, seen)
 	}
 	r := newReplica(t, server)
-	r.Add("webapp", webApps, controller.Options{}, func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-		t.Cleanup(queue.ShutDown)
-		primary := informer.Namespaced[*v1alpha1.WebApp](f, webApps, informer.Options{})
+	r.mustAdd("webapp", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+		primary := informer.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
 		primary.AddEventHandler(queue.EnqueueSelf())
 		indexers["WebApp"] = primary.GetIndexer()
-		indexers["ConfigMap"] = informer.Namespaced[*corev1.ConfigMap](f, configMaps, informer.Options{}).GetIndexer()
-		return func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+		indexers["ConfigMap"] = informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{}).GetIndexer()
+		return primary, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 			read("reconcile of " + key.Name)
 			return controller.Result{}, nil
 		}
@@ -172,10 +171,11 @@ func TestUnconfirmedCacheHoldsUpOnlyItsKeysAndIsReported(t *testing.T) {
 				server.put(t, "webapps", webApp("test", "web"))
 				release := holdLease(t, server)
 				r, reconciled := newReplica(t, server, "--namespaces=prod,test"), new(reconcileLog)
-				r.Add("reader", webApps, controller.Options{}, func(f *informer.Factory, queue *controller.Queue) controller.ReconcileFunc {
-					informer.Namespaced[*v1alpha1.WebApp](f, webApps, informer.Options{}).AddEventHandler(queue.EnqueueSelf())
-					informer.Namespaced[*corev1.ConfigMap](f, configMaps, informer.Options{})
-					return reconciled.recordAs("reader")
+				r.mustAdd("reader", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+					primary := informer.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
+					primary.AddEventHandler(queue.EnqueueSelf())
+					informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{})
+					return primary, reconciled.recordAs("reader")
 				})
 				r.addController("other", controller.Options{}, reconciled.recordAs("other"))
 				logger := ktesting.NewLogger(ktesting.NopTL{}, ktesting.NewConfig(ktesting.BufferLogs(true), ktesting.Verbosity(0)))

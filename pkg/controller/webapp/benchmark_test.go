@@ -18,9 +18,9 @@ import (
 func BenchmarkConvergedReconcile(b *testing.B) {
 	app := newApp(`{image: web, replicas: 2}`)
 	kube, client := kubefake.NewClientset(), fake.NewSimpleClientset(app)
-	factory, queue := informer.NewFactory(&rest.Config{}), controller.NewQueue("", controller.Options{})
+	factory, queue := informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}), controller.NewQueue("", controller.Options{})
 	defer queue.ShutDown()
-	c := New(kube, client, factory, queue, &record.FakeRecorder{})
+	c := New(kube, client, factory.NewScope(b.Context()), queue, &record.FakeRecorder{})
 	reconcile := func() {
 		if _, err := c.Reconcile(b.Context(), cache.MetaObjectToName(app)); err != nil {
 			b.Fatal(err)

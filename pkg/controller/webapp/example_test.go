@@ -18,9 +18,9 @@ import (
 // New requests the informers that the controller needs. A program then starts the factory and passes Reconcile to
 // Queue.Run, or leaves both to a manager.
 func ExampleNew() {
-	factory, queue := informer.NewFactory(&rest.Config{}), controller.NewQueue("webapp", controller.Options{})
+	factory, queue := informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}), controller.NewQueue("webapp", controller.Options{})
 	defer queue.ShutDown()
-	c := webapp.New(kubefake.NewClientset(), fake.NewSimpleClientset(), factory, queue, &record.FakeRecorder{})
+	c := webapp.New(kubefake.NewClientset(), fake.NewSimpleClientset(), factory.NewScope(context.Background()), queue, &record.FakeRecorder{})
 	for _, i := range factory.Informers() {
 		fmt.Println(i.Resource().Resource)
 	}

@@ -16,8 +16,8 @@ import (
 )
 
 // NewCollector returns a collector of the metrics steadwatch_informer_*, for the informers that run at the time of a scrape.
-// Their labels are resource, such as deployments.apps, and watched_namespace, which is empty for all namespaces. If both are
-// equal for several informers, the later ones get a number: services, services#2.
+// Their labels are resource, such as deployments.apps, and watched_namespace, which is empty for all namespaces. Those of
+// another cluster also have watched_cluster. If all are equal for several informers, the later ones get a number: services, services#2.
 func NewCollector(monitor *informer.Monitor) prometheus.Collector {
 	c := &collector{monitor: monitor}
 	c.gauge("objects", "Objects in the cache.",
@@ -50,41 +50,41 @@ type collector struct {
 }
 
 type metric struct {
-	desc      *prometheus.Desc
-	valueType prometheus.ValueType
-	value     func(informer.Status) float64
+	name, help string
+	valueType  prometheus.ValueType
+	value      func(informer.Status) float64
 }
 
 func (c *collector) gauge(name, help string, value func(informer.Status) float64) {
-	c.metrics = append(c.metrics, metric{newDesc(name, help), prometheus.GaugeValue, value})
+	c.metrics = append(c.metrics, metric{name, help, prometheus.GaugeValue, value})
 }
 
 func (c *collector) counter(name, help string, value func(informer.Status) float64) {
-	c.metrics = append(c.metrics, metric{newDesc(name, help), prometheus.CounterValue, value})
+	c.metrics = append(c.metrics, metric{name, help, prometheus.CounterValue, value})
 }
 
-func newDesc(name, help string) *prometheus.Desc {
-	return prometheus.NewDesc("steadwatch_informer_"+name, help, []string{"resource", "watched_namespace"}, nil)
-}
-
-func (c *collector) Describe(descs chan<- *prometheus.Desc) {
-	for _, m := range c.metrics {
-		descs <- m.desc
-	}
-}
+// Describe sends nothing, which makes this an unchecked collector: only some series have the label watched_cluster.
+func (c *collector) Describe(chan<- *prometheus.Desc) {}
 
 func (c *collector) Collect(samples chan<- prometheus.Metric) {
-	type labels struct{ resource, namespace string }
-	seen := map[labels]int{}
+	type identity struct{ cluster, resource, namespace string }
+	seen := map[identity]int{}
 	for _, i := range c.monitor.Informers() {
 		status := i.Status()
-		l := labels{status.Resource, status.Namespace}
-		seen[l]++
-		if n := seen[l]; n > 1 {
-			l.resource = fmt.Sprintf("%s#%d", l.resource, n)
+		labels := prometheus.Labels{"resource": status.Resource, "watched_namespace": status.Namespace}
+		if status.Cluster != "" {
+			labels["watched_cluster"] = status.Cluster
+		}
+		id := identity{status.Cluster, status.Resource, status.Namespace}
+		if seen[id]++; seen[id] > 1 {
+			labels["resource"] = fmt.Sprintf("%s#%d", status.Resource, seen[id])
 		}
 		for _, m := range c.metrics {
-			samples <- prometheus.MustNewConstMetric(m.desc, m.valueType, m.value(status), l.resource, l.namespace)
+			desc := prometheus.NewDesc("steadwatch_informer_"+m.name, m.help, nil, labels)
+			sample, err := prometheus.NewConstMetric(desc, m.valueType, m.value(status))
+			if err == nil { // or else a label is not UTF-8, and no such resource or namespace exists
+				samples <- sample
+			}
 		}
 	}
 }

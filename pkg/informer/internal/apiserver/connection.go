@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/connrotation"
 	"k8s.io/klog/v2"
 )
 
@@ -37,6 +38,7 @@ const (
 // each request in flight, and a probe says nothing about the others. It is safe for concurrent use.
 type Connection struct {
 	rest        *rest.RESTClient
+	dialer      *connrotation.Dialer // knows the open TCP connections
 	openWatches atomic.Int32
 	silentConn  atomic.Pointer[net.Conn] // the latest that a silent watch has closed
 	prober      chan struct{}            // held by the one Client that sends the next probe
@@ -66,11 +68,18 @@ func Connect(config *rest.Config, version schema.GroupVersion) (_ *Connection, e
 		// client-go shares connections between equal configs, unless they set Proxy. We may have to close ours.
 		config.Proxy = http.ProxyFromEnvironment
 	}
-	c := &Connection{prober: make(chan struct{}, 1)}
+	if config.Dial == nil {
+		config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext // as client-go does
+	}
+	c := &Connection{dialer: connrotation.NewDialer(config.Dial), prober: make(chan struct{}, 1)}
+	config.Dial = c.dialer.DialContext
 	c.recordRead()
 	c.rest, err = rest.RESTClientFor(config)
 	return c, err
 }
+
+// Close closes the TCP connections, unless they are those of the config's Transport. Go would keep them for 90 seconds.
+func (c *Connection) Close() { c.dialer.CloseAll() }
 
 // closeSilent closes the connection of a silent watch. A proxy may respond to HTTP/2 pings on a connection whose backend
 // is gone, and Go would reuse that connection forever.

@@ -1,0 +1,118 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/connrotation"
+	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// cluster is another cluster than the Manager's own.
+type cluster struct {
+	factory  *informer.Factory
+	requests *requestMetrics
+	dialer   *connrotation.Dialer // knows its open connections
+
+	ctx     context.Context
+	stop    context.CancelFunc
+	stopped chan struct{} // closed when the name is free again
+}
+
+// AddCluster returns a Factory for another cluster, which runs until ctx is canceled or Run returns. It watches the given
+// namespaces, or all. A controller requests its informers from scope.In(factory), and builds its clients from
+// factory.ClientConfig, so that only the leader can write. Metrics, explanations and logs give the cluster's name.
+//
+// AddCluster sends no request, so a cluster that is down holds up only the controllers that need it. It fails if the Manager has
+// stopped, or if name is empty or in use. If a cluster of that name is just stopping, it waits for that.
+func (m *Manager) AddCluster(ctx context.Context, name string, config *rest.Config, namespaces ...string) (*informer.Factory, error) {
+	if name == "" {
+		return nil, errors.New("add cluster: it needs a name")
+	}
+	config = m.options.clientConfig(config)
+	if config.Dial == nil {
+		config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext // as client-go does
+	}
+	if config.Proxy == nil {
+		config.Proxy = http.ProxyFromEnvironment // or else client-go would cache the transport of each client
+	}
+	c := &cluster{requests: newRequestMetrics(name), dialer: connrotation.NewDialer(config.Dial), stopped: make(chan struct{})}
+	config.Dial = c.dialer.DialContext
+	config.Wrap(c.requests.instrument)
+	config.Wrap(controller.RecordWrites)
+	config.Wrap(m.election.fence)
+	c.factory = m.newFactory(config, informer.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: m.factory.Monitor()})
+	c.ctx, c.stop = context.WithCancel(ctx)
+
+	for {
+		predecessor, err := m.tryRegisterCluster(c)
+		if err != nil {
+			c.stop()
+			return nil, fmt.Errorf("add cluster %s: %w", name, err)
+		}
+		if predecessor == nil {
+			return c.factory, nil
+		}
+		<-predecessor.stopped
+	}
+}
+
+func (m *Manager) tryRegisterCluster(c *cluster) (predecessor *cluster, _ error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.stopping.Err() != nil {
+		return nil, errStopped
+	}
+	for _, other := range m.clusters {
+		switch {
+		case other.factory.Cluster() != c.factory.Cluster():
+		case other.ctx.Err() == nil:
+			return nil, errors.New("that name is in use: choose another, or cancel the context of the other cluster")
+		default:
+			return other, nil
+		}
+	}
+
+	m.clusters = append(m.clusters, c)
+	if isClosed(m.started) {
+		c.factory.Start(klog.NewContext(c.ctx, m.logger))
+	}
+	if isClosed(m.leading) {
+		c.factory.Activate()
+	}
+	context.AfterFunc(c.ctx, func() { m.unregisterCluster(c) })
+	return nil, nil
+}
+
+func (m *Manager) unregisterCluster(c *cluster) {
+	c.factory.Shutdown()
+	c.dialer.CloseAll()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.clusters = slices.DeleteFunc(m.clusters, func(other *cluster) bool { return other == c })
+	close(c.stopped)
+}
+
+func (m *Manager) listClusters() []*cluster {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.clusters)
+}
+
+// factories returns that of each cluster, beginning with the Manager's own. It needs the lock.
+func (m *Manager) factories() []*informer.Factory {
+	factories := []*informer.Factory{m.factory}
+	for _, c := range m.clusters {
+		factories = append(factories, c.factory)
+	}
+	return factories
+}

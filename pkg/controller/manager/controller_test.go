@@ -1,0 +1,420 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+var secrets = corev1.SchemeGroupVersion.WithResource("secrets")
+
+// reconcileWebApps is the setup of a controller of WebApps.
+func reconcileWebApps(reconcile controller.ReconcileFunc) SetupFunc {
+	return func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+		primary := informer.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{Sharded: true})
+		primary.AddEventHandler(queue.EnqueueSelf())
+		return primary, reconcile
+	}
+}
+
+// counting returns a reconcile function that counts its calls.
+func counting(calls *atomic.Int32) controller.ReconcileFunc {
+	return func(context.Context, cache.ObjectName) (controller.Result, error) {
+		calls.Add(1)
+		return controller.Result{}, nil
+	}
+}
+
+func (r *replica) checkBody(address, path, text string, want bool) {
+	r.t.Helper()
+	if body := r.get(address, path).Body.String(); strings.Contains(body, text) != want {
+		r.t.Errorf("%s: got %q, want that it contains %q to be %t", path, body, text, want)
+	}
+}
+
+func TestAddReturnsEachErrorAndLeavesNothingBehind(t *testing.T) {
+	requesting := func(o informer.Options, index string) SetupFunc {
+		return func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+			primary := informer.Namespaced[*v1alpha1.WebApp](scope, webApps, o)
+			queue.EnqueueByIndex(primary.GetIndexer(), index)
+			return primary, succeed
+		}
+	}
+	tests := []struct {
+		name, controller string
+		setup            SetupFunc
+		wantErrs         []string
+	}{
+		{"a name that is in use", "webapp", reconcileWebApps(succeed), []string{"add controller webapp: that name is in use"}},
+		{"no reconcile function", "second", reconcileWebApps(nil), []string{"returns no reconcile function"}},
+		{"a primary that is not sharded", "second", requesting(informer.Options{}, cache.NamespaceIndex), []string{"needs Options.Sharded"}},
+		{
+			"an invalid selector and an unknown index", "second", requesting(informer.Options{LabelSelector: "a in", Sharded: true}, "typo"),
+			[]string{"informer for webapps.platform.tejo.dev", `index "typo" does not exist`},
+		},
+	}
+	for _, test := range tests {
+		for _, afterRun := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, after Run: %t", test.name, afterRun), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					r := newReplica(t, newAPIServer(), "--shard=blue")
+					r.addController("webapp", controller.Options{}, nil)
+					if afterRun {
+						r.start()
+					}
+
+					err := r.Add(t.Context(), test.controller, controller.Options{}, test.setup)
+
+					for _, want := range test.wantErrs {
+						checkError(t, "Add", err, want)
+					}
+					synctest.Wait()
+					if controllers, informers := len(r.listControllers()), len(r.factory.Informers()); controllers != 1 || informers != 1 {
+						t.Errorf("got %d controllers and %d informers, want only those from before", controllers, informers)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestControllerIsAddedAndStoppedWhileTheManagerRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.put(t, "webapps", webApp("prod", "web"))
+		r := newReplica(t, server)
+		r.start()
+		ctx, stop := context.WithCancel(t.Context())
+		var calls atomic.Int32
+
+		checkError(t, "Add", r.Add(ctx, "late", controller.Options{}, reconcileWebApps(counting(&calls))), "")
+		advance(3 * time.Second)
+
+		r.checkBody(metricsAddress, "/metrics", `workqueue_adds_total{name="late"} 1`, true)
+		r.checkBody(debugAddress, "/debug/queue", "webapps.platform.tejo.dev", true)
+		if got := server.list("leases"); !strings.Contains(fmt.Sprint(got[0].GetLabels(), got[1].GetLabels()), "platform.tejo.dev/webapps") {
+			t.Errorf("got the Leases %v, want one by which kubectl steadwatch finds the controller", got)
+		}
+
+		stop()
+		server.put(t, "webapps", webApp("prod", "later"))
+
+		if got := calls.Load(); got != 1 {
+			t.Errorf("got %d reconciles, want 1", got)
+		}
+		r.checkBody(metricsAddress, "/metrics", `"late"`, false)
+		r.checkBody(metricsAddress, "/metrics", "steadwatch_informer_", false)
+		r.checkBody(debugAddress, "/debug/queue", "webapps", false)
+		r.checkProbe("after the stop", "/readyz", "")
+		checkError(t, "Run", r.result(), errRunning.Error())
+	})
+}
+
+func TestReplacementWaitsForTheReconcilesOfItsPredecessor(t *testing.T) {
+	for name, test := range map[string]struct{ takes, want time.Duration }{
+		"which may finish":              {takes: 10 * time.Second, want: 9 * time.Second},
+		"which are canceled in the end": {takes: time.Hour, want: 25 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := newAPIServer()
+				server.put(t, "webapps", webApp("prod", "web"))
+				r := newReplica(t, server)
+				ctx, stop := context.WithCancel(t.Context())
+				var lastRead error
+				err := r.Add(ctx, "webapp", controller.Options{}, func(scope *informer.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc) {
+					primary := informer.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
+					primary.AddEventHandler(q.EnqueueSelf())
+					return primary, func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+						select {
+						case <-time.After(test.takes):
+						case <-ctx.Done():
+						}
+						_, lastRead = primary.Get(key)
+						return controller.Result{}, nil
+					}
+				})
+				checkError(t, "Add", err, "")
+				r.start()
+
+				stop()
+				start := time.Now()
+				r.addController("webapp", controller.Options{}, nil)
+
+				if got := time.Since(start).Round(time.Second); got != test.want {
+					t.Errorf("Add took %s, want %s", got, test.want)
+				}
+				checkError(t, "the last read of the predecessor", lastRead, "")
+				advance(time.Second)
+				r.checkReconciled("by the replacement", "prod/web")
+			})
+		})
+	}
+}
+
+// The name of each WebApp is the resource that its reconcile reads.
+func TestForbiddenInformerOfAReconcileHoldsUpOnlyItsKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.reject(func(r request) bool { return r.resource == "secrets" })
+		r := newReplica(t, server)
+		r.mustAdd("webapp", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+			return reconcileWebApps(func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+				resource := corev1.SchemeGroupVersion.WithResource(key.Name)
+				_, err := informer.Namespaced[*metav1.PartialObjectMetadata](scope, resource, informer.Options{}).Get(key)
+				if apierrors.IsNotFound(err) {
+					err = nil
+				}
+				return controller.Result{}, err
+			})(scope, queue)
+		})
+		r.start()
+
+		server.put(t, "webapps", webApp("prod", "secrets"))
+		server.put(t, "webapps", webApp("prod", "configmaps"))
+		advance(time.Minute)
+
+		r.checkReconciled("while Secrets are forbidden", "prod/configmaps")
+		r.checkProbe("while Secrets are forbidden", "/readyz", "")
+		r.checkBody(debugAddress, "/debug/explain?key=prod/secrets", "retrying: the cache of secrets has not synced", true)
+		r.checkBody(debugAddress, "/debug/explain?key=prod/configmaps", "converged:", true)
+
+		server.reject(nil)
+		advance(time.Minute)
+		r.checkReconciled("afterwards", "prod/configmaps", "prod/secrets")
+	})
+}
+
+func TestControllerThatCannotSyncLeavesARunningProcessReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.reject(func(r request) bool { return r.resource == "secrets" })
+		r := startReplica(t, server)
+
+		r.mustAdd("secret", controller.Options{}, func(scope *informer.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc) {
+			return informer.Namespaced[*corev1.Secret](scope, secrets, informer.Options{}), succeed
+		})
+		server.put(t, "webapps", webApp("prod", "web"))
+
+		r.checkProbe("with a controller that cannot sync", "/readyz", "")
+		r.checkReconciled("by the other controller", "prod/web")
+	})
+}
+
+func TestControllerWithoutAPrimary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, newAPIServer())
+		r.mustAdd("external", controller.Options{}, func(_ *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+			queue.Add(cache.NewObjectName("", "account"))
+			return nil, succeed
+		})
+
+		r.start()
+
+		r.checkReconciled("after the start", "account")
+		r.checkBody(debugAddress, "/debug/queue", "external: 0 processing", true)
+		r.checkBody(debugAddress, "/debug/pipeline", `"Name":"external"`, true)
+	})
+}
+
+func TestTasksStartWithTheControllers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.reject(func(r request) bool { return r.resource == "webapps" })
+		r := newReplica(t, server, "--namespaces=allowed,forbidden")
+		r.addController("webapp", controller.Options{}, nil)
+		var started atomic.Int32
+		task := func(context.Context) error {
+			started.Add(1)
+			return nil
+		}
+		r.AddTask(task)
+		r.start()
+		if got := started.Load(); got != 0 {
+			t.Errorf("%d tasks have started before any cache has synced, want none", got)
+		}
+
+		server.reject(func(r request) bool { return r.namespace == "forbidden" })
+		advance(maxListBackoff)
+		r.AddTask(task)
+		synctest.Wait()
+
+		if got := started.Load(); got != 2 {
+			t.Errorf("%d tasks have started while one namespace is forbidden, want 2", got)
+		}
+	})
+}
+
+func TestNothingCanBeAddedAfterRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startReplica(t, newAPIServer())
+		r.cancel()
+		checkError(t, "Run", r.result(), "")
+
+		_, err := r.AddCluster(t.Context(), "east", &rest.Config{})
+
+		checkError(t, "AddCluster", err, "the manager has stopped")
+		checkError(t, "Add", r.Add(t.Context(), "late", controller.Options{}, reconcileWebApps(succeed)), "the manager has stopped")
+		checkError(t, "a second Run", r.Run(t.Context()), "runs only once")
+	})
+}
+
+// A synctest bubble fails if a goroutine is left. So nothing but Run may end here, and no context of the test.
+func TestNothingOutlivesRun(t *testing.T) {
+	for _, isStandby := range []bool{false, true} {
+		t.Run(fmt.Sprint("standby: ", isStandby), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := newAPIServer()
+				if isStandby {
+					holdLease(t, server)
+				}
+				r := newReplica(t, server)
+				east, err := r.AddCluster(context.Background(), "east", clusterConfig(newAPIServer()))
+				checkError(t, "AddCluster", err, "")
+				checkError(t, "Add", r.Add(context.Background(), "copy", controller.Options{}, copyTo(east, succeed)), "")
+				r.start()
+
+				r.cancel()
+
+				checkError(t, "Run", r.result(), "")
+				if got := r.factory.Monitor().Informers(); len(got) != 0 {
+					t.Errorf("got the running informers %v, want none", got)
+				}
+			})
+		})
+	}
+}
+
+func TestRunReturnsTheErrorOfEachServer(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := newReplica(t, newAPIServer())
+	r.options.MetricsAddress, r.options.DebugAddress = "no port", "nor here"
+	listener.Close()
+	r.serve(&http.Server{Addr: "closed"}, listener)
+
+	err = r.Run(t.Context())
+
+	for _, want := range []string{"serve closed", "no port", "nor here"} {
+		checkError(t, "Run", err, want)
+	}
+}
+
+func TestZeroOptionsAreSaneAndKeepTheConfig(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.put(t, "webapps", webApp("prod", "web"))
+		config := clusterConfig(server)
+		config.QPS, config.Burst, config.UserAgent, config.Timeout = 7, 9, "platform/v3", time.Hour
+		m, err := New(&Options{Name: "test", Config: config})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := &replica{Manager: m, t: t, done: make(chan struct{})}
+		r.addController("webapp", controller.Options{}, nil)
+
+		r.start()
+
+		r.checkReconciled("with zero options", "prod/web")
+		if got := len(server.list("leases")); got != 2 {
+			t.Errorf("got %d Leases, want those of the election and of the canary", got)
+		}
+		if got, want := fmt.Sprintln(m.Config.QPS, m.Config.Burst, m.Config.UserAgent, m.Config.Timeout), "7 9 platform/v3 1h0m0s\n"; got != want {
+			t.Errorf("got the QPS, burst, user agent and timeout %q, want %q", got, want)
+		}
+	})
+}
+
+func clusterConfig(server http.RoundTripper) *rest.Config {
+	return &rest.Config{Host: "http://other", Transport: server, ContentConfig: rest.ContentConfig{ContentType: runtime.ContentTypeJSON}}
+}
+
+// copyTo is the setup of a controller of WebApps that needs the Secrets of another cluster.
+func copyTo(cluster *informer.Factory, reconcile controller.ReconcileFunc) SetupFunc {
+	return func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+		informer.Namespaced[*corev1.Secret](scope.In(cluster), secrets, informer.Options{})
+		return reconcileWebApps(reconcile)(scope, queue)
+	}
+}
+
+func TestClusterThatGoesDownIsReportedByName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		own, eastServer := newAPIServer(), newAPIServer()
+		own.put(t, "webapps", webApp("prod", "web"))
+		r := startReplica(t, own)
+		ctx, removeCluster := context.WithCancel(t.Context())
+		east, err := r.AddCluster(ctx, "east", clusterConfig(eastServer))
+		checkError(t, "AddCluster", err, "")
+		checkError(t, "Add", r.Add(ctx, "copy", controller.Options{}, copyTo(east, succeed)), "")
+		const series = `steadwatch_informer_stale{resource="secrets",watched_cluster="east",watched_namespace=""}`
+		advance(time.Second)
+		r.checkMetrics("at first", map[string]string{series: "0"})
+
+		eastServer.reject(func(request) bool { return true })
+		advance(2 * time.Minute)
+
+		r.checkMetrics("during the outage", map[string]string{series: "1"})
+		r.checkProbe("during the outage", "/readyz", "")
+		const stale = "the cache of secrets in cluster east is stale"
+		r.checkBody(debugAddress, "/debug/explain?kind=webapps&key=prod/web", "broken: "+stale, true)
+		r.checkBody(debugAddress, "/debug/explain?kind=webapp&key=prod/web", "converged:", true) // by the name of the other controller
+		r.checkBody(debugAddress, "/debug/explain?kind=webapp&key=prod/web", "? elsewhere   "+stale, true)
+		r.checkBody(debugAddress, "/debug/pipeline?kind=webapp", `"Cluster":"east"`, true)
+
+		removeCluster()
+		synctest.Wait()
+		r.checkBody(metricsAddress, "/metrics", "east", false)
+		_, err = r.AddCluster(t.Context(), "east", clusterConfig(eastServer))
+		checkError(t, "adding it again", err, "")
+		_, err = r.AddCluster(t.Context(), "east", clusterConfig(eastServer))
+		checkError(t, "adding it twice", err, "that name is in use")
+	})
+}
+
+func TestOnlyTheLeaderWritesToAnotherCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		release := holdLease(t, server)
+		r := newReplica(t, server)
+		east, err := r.AddCluster(t.Context(), "east", clusterConfig(newAPIServer()))
+		checkError(t, "AddCluster", err, "")
+		var calls atomic.Int32
+		r.mustAdd("copy", controller.Options{}, copyTo(east, counting(&calls)))
+		server.put(t, "webapps", webApp("prod", "web"))
+		r.start()
+		write := func() error {
+			client := coreclient.NewForConfigOrDie(east.ClientConfig()).ConfigMaps("prod")
+			_, err := client.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "copy"}}, metav1.CreateOptions{})
+			return err
+		}
+
+		checkError(t, "the write of a standby", write(), "not the leader")
+
+		release()
+		advance(time.Minute)
+		checkError(t, "the write of the leader", write(), "")
+		if calls.Load() == 0 {
+			t.Error("got no reconcile after the takeover, want one")
+		}
+	})
+}

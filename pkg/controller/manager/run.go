@@ -1,0 +1,173 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/klog/v2"
+)
+
+// electionHeadStart is how long the informers wait for the first attempt to acquire the Lease. If that succeeds, their
+// first lists begin after the election, and need no confirmation.
+const electionHeadStart = 250 * time.Millisecond
+
+var errShutdownTimeout = errors.New("reconciles or tasks are still running after --shutdown-timeout")
+
+// Run starts the informers and the endpoints, waits for the Lease, and runs the controllers and tasks. They log to the logger
+// of ctx. It can be called once.
+//
+// When ctx is canceled, or on a signal if Options.HandleSignals is set, it cancels the tasks and starts no further reconcile.
+// Running ones may finish, but are canceled shortly before Options.ShutdownTimeout. Once all have returned, Run releases the
+// Lease and returns nil. Nothing that it has started outlives it.
+//
+// It returns all errors if an address is taken, a server or a task fails, the Lease is lost or the shutdown times out. In the
+// last two cases reconciles may still be running, although they are canceled and their writes fenced, so exit the process.
+func (m *Manager) Run(ctx context.Context) error {
+	m.mu.Lock()
+	hasRun := m.hasRun
+	m.hasRun = true
+	m.mu.Unlock()
+	if hasRun {
+		return errors.New("a manager runs only once: create another")
+	}
+
+	m.logger = klog.FromContext(ctx)
+	m.logger.Info("Starting", "version", m.options.Version, "shard", m.options.Shard)
+	if m.options.HandleSignals {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
+		defer stop()
+		context.AfterFunc(ctx, stop) // so that a second signal kills the process
+	}
+	defer context.AfterFunc(ctx, m.beginShutdown)()
+
+	// What is started here outlives the last reconcile, and stops in reverse order.
+	background := context.WithoutCancel(ctx)
+	stopServers := m.startServers()
+	stopEvents := m.startEvents(background)
+	stopElection := m.election.start(background)
+	electedAtOnce := m.election.isElectedWithin(m.stopping, electionHeadStart)
+	m.startInformers(background)
+
+	err := m.lead(electedAtOnce)
+
+	m.stopInformers()
+	stopEvents()
+	stopElection()
+	stopServers()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return errors.Join(append(m.failures, err)...)
+}
+
+func (m *Manager) beginShutdown() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stopping.begin()
+}
+
+// startInformers starts the factories of all clusters.
+func (m *Manager) startInformers(ctx context.Context) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.factory.Start(ctx)
+	for _, c := range m.clusters {
+		c.factory.Start(klog.NewContext(c.ctx, m.logger))
+	}
+	close(m.started)
+}
+
+// stopInformers stops the factories of all clusters, and waits for them.
+func (m *Manager) stopInformers() {
+	m.factory.Shutdown()
+	for _, c := range m.listClusters() {
+		c.stop()
+		<-c.stopped
+	}
+}
+
+// lead waits for the Lease, lets the controllers and tasks run until the shutdown begins, and waits for them. If the Lease is
+// lost, it cancels them and returns at once.
+func (m *Manager) lead(electedAtOnce bool) error {
+	defer m.aborted.begin()
+	defer m.beginShutdown()
+	select {
+	case <-m.stopping.Done():
+		m.running.Wait() // none has begun
+		return nil
+	case <-m.election.elected:
+	}
+
+	m.goUntilShutdown(m.logUnusableCaches)
+	if m.canary != nil {
+		m.goUntilShutdown(func(ctx context.Context) error {
+			m.canary.Run(ctx)
+			return nil
+		})
+	}
+	m.activate(!electedAtOnce)
+
+	select {
+	case <-m.election.lock.lost:
+		return errLeaseLost
+	case <-m.stopping.Done():
+		return m.drain()
+	}
+}
+
+// activate turns a standby into the leader.
+func (m *Manager) activate(confirm bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if confirm {
+		m.logger.Info("Confirming the caches before they are used")
+	}
+	for _, factory := range m.factories() {
+		if confirm {
+			factory.Confirm()
+		}
+		factory.Activate()
+	}
+	close(m.leading)
+}
+
+// logUnusableCaches names, twice a minute, each cache that has not synced or is not confirmed.
+func (m *Manager) logUnusableCaches(ctx context.Context) error {
+	return wait.PollUntilContextCancel(ctx, 30*time.Second, false, func(context.Context) (bool, error) {
+		for _, i := range m.factory.Monitor().Informers() {
+			if err := i.SyncError(); err != nil {
+				m.logger.Error(err, "Objects wait for a cache", "resource", i.String(), "namespace", i.Namespace(), "cluster", i.Cluster())
+			}
+		}
+		return false, nil
+	})
+}
+
+// drain waits for the controllers and tasks during the shutdown, while the Lease is still renewed.
+func (m *Manager) drain() error {
+	ended := make(chan struct{})
+	go func() {
+		m.running.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+		return nil
+	case <-m.election.lock.lost:
+		return errLeaseLost
+	case <-time.After(m.options.ShutdownTimeout):
+		m.election.lock.abandon() // the next leader has to wait for the expiry, by when this process has exited
+		return errShutdownTimeout
+	}
+}
+
+// poll returns true as soon as condition does, or false if ctx is canceled first.
+func poll(ctx context.Context, condition func() bool) bool {
+	return wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, func(context.Context) (bool, error) {
+		return condition(), nil
+	}) == nil && ctx.Err() == nil
+}
