@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"log"
 	"math"
 	"os"
@@ -76,6 +77,8 @@ func adjust(schema object) {
 		schema["minItems"], schema["maxItems"] = 1, 0
 	case intOrString: // a larger number would fail to decode
 		schema["minimum"], schema["maximum"] = 0, math.MaxInt32
+	case schema["format"] == "int32": // which Kubernetes 1.33 does not enforce
+		schema["minimum"], schema["maximum"] = cmp.Or[any](schema["minimum"], math.MinInt32), cmp.Or[any](schema["maximum"], math.MaxInt32)
 	}
 
 	for _, property := range at(schema, "properties") {

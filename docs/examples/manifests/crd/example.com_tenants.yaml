@@ -116,6 +116,9 @@ spec:
                   - status
                   - type
                   type: object
+                  x-kubernetes-validations:
+                  - message: lastTransitionTime must be a valid date-time
+                    rule: dyn(self.lastTransitionTime) != null
                 type: array
                 x-kubernetes-list-map-keys:
                 - type

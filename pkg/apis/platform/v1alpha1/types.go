@@ -178,16 +178,22 @@ type WebAppStatus struct {
 	// replicas is the number of pods that the Deployment has, of any age.
 	//
 	// +optional
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	Replicas int32 `json:"replicas,omitempty"`
 
 	// readyReplicas is the number of pods that are ready.
 	//
 	// +optional
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	ReadyReplicas int32 `json:"readyReplicas,omitempty"`
 
 	// updatedReplicas is the number of pods that run the current template.
 	//
 	// +optional
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	UpdatedReplicas int32 `json:"updatedReplicas,omitempty"`
 
 	// selector matches the pods, in the form that the scale subresource needs.
@@ -203,6 +209,7 @@ type WebAppStatus struct {
 	// +optional
 	// +listType=map
 	// +listMapKey=type
+	// +kubebuilder:validation:items:XValidation:rule="dyn(self.lastTransitionTime) != null",message="lastTransitionTime must be a valid date-time"
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 

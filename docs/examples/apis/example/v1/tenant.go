@@ -52,6 +52,7 @@ type TenantStatus struct {
 	// conditions include Ready, which is True when the quotas and the account exist.
 	// +listType=map
 	// +listMapKey=type
+	// +kubebuilder:validation:items:XValidation:rule="dyn(self.lastTransitionTime) != null",message="lastTransitionTime must be a valid date-time"
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
