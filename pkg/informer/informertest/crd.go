@@ -1,0 +1,110 @@
+package informertest
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"reflect"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/json"
+	"k8s.io/apimachinery/pkg/util/yaml"
+	"k8s.io/kube-openapi/pkg/validation/spec"
+)
+
+// crdSpec is what we need of a CustomResourceDefinition, whose own Go type is in a module of server code.
+type crdSpec struct {
+	Group string `json:"group"`
+	Names struct {
+		Kind string `json:"kind"`
+	} `json:"names"`
+	Conversion struct {
+		Strategy string `json:"strategy"`
+	} `json:"conversion"`
+	Versions []crdVersion `json:"versions"`
+}
+
+type crdVersion struct {
+	Name   string `json:"name"`
+	Served bool   `json:"served"`
+	Schema struct {
+		OpenAPIV3Schema *spec.Schema `json:"openAPIV3Schema"`
+	} `json:"schema"`
+}
+
+// identify returns the struct type of object, and its kind. The group and the version are empty unless object has them.
+func identify(object runtime.Object) (reflect.Type, schema.GroupVersionKind, error) {
+	value := reflect.ValueOf(object)
+	if _, untyped := object.(runtime.Unstructured); untyped || value.Kind() != reflect.Pointer || value.IsNil() {
+		return nil, schema.GroupVersionKind{}, errors.New("pass a pointer to the resource's own Go type, such as &v1.Backup{}")
+	}
+	goType, kind := value.Type().Elem(), object.GetObjectKind().GroupVersionKind()
+	kind.Kind = cmp.Or(kind.Kind, goType.Name())
+	return goType, kind, nil
+}
+
+// versionsFor returns the versions whose objects reach the Go type unconverted, the type's own first.
+func (crd crdSpec) versionsFor(goType reflect.Type, kind schema.GroupVersionKind) ([]crdVersion, error) {
+	own := cmp.Or(kind.Version, path.Base(goType.PkgPath()))
+	converted := crd.Conversion.Strategy == "Webhook" && len(crd.Versions) > 1
+	var versions []crdVersion
+	for _, version := range crd.Versions {
+		switch {
+		case version.Schema.OpenAPIV3Schema == nil:
+			return nil, fmt.Errorf("the version %s has no schema.openAPIV3Schema, which apiextensions.k8s.io/v1 requires", version.Name)
+		case version.Name == own:
+			versions = slices.Insert(versions, 0, version)
+		case version.Served && !converted:
+			versions = append(versions, version)
+		}
+	}
+	if len(versions) == 0 || kind.Version != "" && versions[0].Name != own {
+		return nil, fmt.Errorf("the CRD has no version %q: set APIVersion in the object to one that it has", own)
+	}
+	return versions, nil
+}
+
+func readCRD(file string, kind schema.GroupKind) (crdSpec, error) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return crdSpec{}, err
+	}
+	var matches []crdSpec
+	var all []string
+	for decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(data), len(data)); ; {
+		var document map[string]any
+		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return crdSpec{}, err
+		}
+		if document["kind"] != "CustomResourceDefinition" {
+			continue
+		}
+		var crd crdSpec
+		if err := json.Unmarshal(toJSON(document["spec"]), &crd); err != nil {
+			return crdSpec{}, err
+		}
+		all = append(all, crd.Names.Kind+"."+crd.Group)
+		if crd.Names.Kind == kind.Kind && (kind.Group == "" || kind.Group == crd.Group) {
+			matches = append(matches, crd)
+		}
+	}
+	if len(matches) != 1 {
+		return crdSpec{}, fmt.Errorf("want one CRD of the kind %s, and the file has %v: "+
+			"pass another file or type, or set Kind and APIVersion in the object", kind, all)
+	}
+	return matches[0], nil
+}
+
+// toJSON is for values that came from JSON or are made of its types, which cannot fail.
+func toJSON(value any) []byte {
+	data, _ := json.Marshal(value)
+	return data
+}

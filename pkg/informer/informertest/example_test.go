@@ -1,0 +1,47 @@
+package informertest_test
+
+import (
+	"fmt"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/steadwatch/steadwatch/pkg/informer/informertest"
+)
+
+type Backup struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+
+	Spec struct {
+		Copies uint8           `json:"copies"`
+		Every  metav1.Duration `json:"every"`
+	} `json:"spec"`
+}
+
+func ExampleCheckCRD() {
+	t := printer{} // in a test, its *testing.T
+
+	informertest.CheckCRD(t, "testdata/backups.yaml", &Backup{},
+		"spec.every", // known: our webhook refuses what does not parse
+	)
+
+	// Output:
+	// spec.copies: Backup v1 admits 256, which does not decode: value out of range (uint8)
+	// to refuse it:
+	//	+kubebuilder:validation:Type=integer
+	//	+kubebuilder:validation:Minimum=0
+	//	+kubebuilder:validation:Maximum=255
+}
+
+func (b *Backup) DeepCopyObject() runtime.Object {
+	c := *b
+	b.ObjectMeta.DeepCopyInto(&c.ObjectMeta)
+	return &c
+}
+
+type printer struct{ testing.TB }
+
+func (printer) Helper()                           {}
+func (printer) Errorf(format string, args ...any) { fmt.Printf(format+"\n", args...) }

@@ -1,0 +1,134 @@
+package informertest
+
+import (
+	"cmp"
+	"encoding"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
+
+const (
+	marker = "+kubebuilder:validation:"
+
+	// The digits are limited so that no sum overflows, and no exponent takes long to parse.
+	durationPattern  = `^(0|-?([0-9]{1,5}(\.[0-9]{1,9})?h|[0-9]{1,7}(\.[0-9]{1,9})?m|[0-9]{1,9}(\.[0-9]{1,9})?(s|ms|us|µs|ns)){1,4})$`
+	quantityPattern  = `^[+-]?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$`
+	microTimePattern = `:[0-9]{2}\.[0-9]{6}(Z|[+-][0-9]{2}:[0-9]{2})$`
+)
+
+func newFinding(f field, value any, err error) finding {
+	object := f.place(value)
+	var goType reflect.Type // nil after a panic
+	if semantic, ok := errors.AsType[*json.SemanticError](err); ok {
+		goType = semantic.GoType
+	}
+	if goType != nil && goType.Kind() == reflect.Pointer {
+		goType = goType.Elem()
+	}
+	reason := rawOf(object).Describe(err).Reason
+	if goType != nil && !strings.Contains(reason, goType.String()) {
+		reason += fmt.Sprintf(" (%v)", goType)
+	}
+	lines := fix(f, value, goType)
+	if strings.HasSuffix(f.path, "[*]") && strings.HasPrefix(lines[0], marker) {
+		lines = append(lines, "(on a named type for the elements, or in a list as "+marker+"items:...)")
+	}
+	return finding{
+		field: cmp.Or(f.path, "."), value: value, object: object, unconfirmed: f.mayRefuse,
+		reason: reason, fix: lines,
+	}
+}
+
+// fix returns the markers that refuse a value which goType cannot decode, or a sentence if no marker would do.
+func fix(f field, value any, goType reflect.Type) []string {
+	s := f.schema
+	_, isList := value.([]any)
+	_, isObject := value.(map[string]any)
+	switch {
+	case value == nil:
+		return []string{"remove +nullable, or make the Go field a pointer"}
+	case len(s.Enum) > 0:
+		return []string{fmt.Sprintf("remove %s from %sEnum", toJSON(value), marker)}
+	case has(s, preserveUnknown) && !has(s, intOrString):
+		return []string{"remove +kubebuilder:pruning:PreserveUnknownFields and " + marker + "Schemaless, " +
+			"or make the Go field a runtime.RawExtension and decode it in Reconcile"}
+	case goType == reflect.TypeFor[metav1.Time]() && strings.HasSuffix(f.path, "[*].lastTransitionTime"):
+		// The field of metav1.Condition is not the user's to mark.
+		rule := strings.Replace(formatRule, "self", "self.lastTransitionTime", 1)
+		return []string{fmt.Sprintf(`%sitems:XValidation:rule=%q,message="lastTransitionTime must be a valid date-time"`, marker, rule),
+			"(on the list " + strings.TrimSuffix(f.path, "[*].lastTransitionTime") + ")"}
+	case goType == reflect.TypeFor[metav1.Time]():
+		return markers("Type=string", "Format=date-time", wellFormed("date-time"))
+	case goType == reflect.TypeFor[metav1.MicroTime]():
+		return markers("Type=string", "Format=date-time", wellFormed("date-time"), "Pattern=`"+microTimePattern+"`")
+	case goType == reflect.TypeFor[metav1.Duration]() && s.Format != "":
+		return markers("Type=string", wellFormed(s.Format), "Pattern=`"+durationPattern+"`")
+	case goType == reflect.TypeFor[metav1.Duration]():
+		return markers("Type=string", "Pattern=`"+durationPattern+"`")
+	case goType == reflect.TypeFor[resource.Quantity]():
+		return markers("XIntOrString", "Pattern=`"+quantityPattern+"`")
+	case goType == reflect.TypeFor[intstr.IntOrString]():
+		lines := markers("XIntOrString", fmt.Sprintf(`XValidation:rule=%q,message="must be a string or fit 32 bits"`, int32Rule))
+		if strings.Contains(f.path, "[*]") {
+			lines = append(lines, "(and MaxItems or MaxProperties on each list or map around it, which limits the rule's cost)")
+		}
+		return lines
+	case isList && s.Format != "":
+		return markers(wellFormed(s.Format))
+	case (goType == nil || decodesItself(goType)) && isObject:
+		return []string{"require what the type's UnmarshalJSON needs, with +required or " + marker + "EmbeddedResource"}
+	case goType == nil || decodesItself(goType):
+		return []string{"admit only what the type's own decoder accepts, with " + marker + "Enum, Pattern, Minimum or Maximum"}
+	}
+	return markersOfKind(goType)
+}
+
+func wellFormed(format string) string {
+	return fmt.Sprintf(`XValidation:rule=%q,message="must be a string of the format %s"`, formatRule, format)
+}
+
+func decodesItself(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+}
+
+func markersOfKind(t reflect.Type) []string {
+	switch zero := reflect.Zero(t); {
+	case zero.CanInt() && t.Bits() == 64:
+		return markers("Type=integer")
+	case zero.CanInt():
+		limit := int64(1) << (t.Bits() - 1)
+		return markers("Type=integer", fmt.Sprint("Minimum=", -limit), fmt.Sprint("Maximum=", limit-1))
+	case zero.CanUint() && t.Bits() == 64:
+		return markers("Type=integer", "Minimum=0")
+	case zero.CanUint() && t.Bits() == 32: // with controller-gen's "format: int32", this maximum would refuse every value
+		return markers("Type=integer", "Format=int64", "Minimum=0", "Maximum=4294967295")
+	case zero.CanUint():
+		return markers("Type=integer", "Minimum=0", fmt.Sprint("Maximum=", 1<<t.Bits()-1))
+	case t.Kind() == reflect.Float32:
+		return markers("Type=number", "Format=float")
+	case t.Kind() == reflect.Float64:
+		return markers("Type=number")
+	case t.Kind() == reflect.Bool:
+		return markers("Type=boolean")
+	case t.Kind() == reflect.String:
+		return markers("Type=string")
+	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+		return markers("Type=string", "Format=byte", wellFormed("byte"))
+	}
+	return []string{fmt.Sprintf("generate the CRD again, without %sType: its schema is not that of %v", marker, t)}
+}
+
+func markers(names ...string) []string {
+	for i := range names {
+		names[i] = marker + names[i]
+	}
+	return names
+}

@@ -1,0 +1,81 @@
+package informertest
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/json"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/kube-openapi/pkg/validation/spec"
+
+	"github.com/steadwatch/steadwatch/hack/controlplane"
+)
+
+// Each mismatch is one field in the CRD Planted, and one in the CRD Fixed, which follows the advice.
+func TestAPIServerAgrees(t *testing.T) {
+	control := controlplane.ForTest(t, controlplane.Config{})
+	fieldOf := func(name string) string { return "case_" + strings.ReplaceAll(name, " ", "_") }
+	findings, planted, fixed := map[string]finding{}, map[string]any{}, map[string]any{}
+	for name, test := range mismatches {
+		planted[fieldOf(name)] = parse(t, "{"+test.schema+"}")
+		findings[name], fixed[fieldOf(name)] = plant(t, name)
+	}
+	for kind, properties := range map[string]map[string]any{"Planted": planted, "Fixed": fixed} {
+		if err := control.Apply(t.Context(), []byte(crdOf(kind, "None", version("v1", properties)))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	client := kubernetes.NewForConfigOrDie(control.Config()).CoreV1().RESTClient()
+
+	for name, test := range mismatches {
+		t.Run(name, func(t *testing.T) {
+			// try returns the API server's refusal of a value, or else the error of client-go's decoder for what it would store.
+			try := func(kind string, value any) (refusal, decodeErr error) {
+				body := map[string]any{"apiVersion": "example.com/v1", "kind": kind, "metadata": map[string]any{"name": "a"},
+					"spec": map[string]any{fieldOf(name): value}}
+				response, err := client.Post().AbsPath("/apis/example.com/v1", strings.ToLower(kind)+"s").Param("dryRun", "All").
+					SetHeader("Content-Type", runtime.ContentTypeJSON).Body(toJSON(body)).DoRaw(t.Context())
+				if err != nil {
+					if !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err) && !apierrors.IsInternalError(err) {
+						t.Fatal(err)
+					}
+					return err, nil
+				}
+				return nil, decodeLikeClientGo(strings.Replace(string(response), `"`+fieldOf(name)+`":`, `"value":`, 1), test.object)
+			}
+
+			found := findings[name].object.(map[string]any)["spec"].(map[string]any)["value"]
+			if refusal, err := try("Planted", found); err == nil {
+				t.Errorf("%s: got the refusal %v and no decode error, want it admitted and undecodable", toJSON(found), refusal)
+			}
+			if _, err := try("Fixed", found); err != nil {
+				t.Errorf("%s after the fix: got it admitted and the error %v, want it refused or pruned", toJSON(found), err)
+			}
+			if refusal, err := try("Fixed", parse(t, "value: "+test.good)["value"]); refusal != nil || err != nil {
+				t.Errorf("%s after the fix: got the refusal %v and the decode error %v, want neither", test.good, refusal, err)
+			}
+			// We evaluate the suggested CEL rules ourselves, so the API server has to vouch for all values.
+			if !strings.Contains(string(toJSON(fixed[fieldOf(name)])), "x-kubernetes-validations") {
+				return
+			}
+			for _, value := range candidates(&spec.Schema{}) {
+				if _, err := try("Fixed", value); err != nil {
+					t.Errorf("%s after the fix: got it admitted and the error %v, want it refused", toJSON(value), err)
+				}
+			}
+		})
+	}
+}
+
+func decodeLikeClientGo(data string, like runtime.Object) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v", p)
+		}
+	}()
+	return json.Unmarshal([]byte(data), reflect.New(reflect.TypeOf(like).Elem()).Interface())
+}

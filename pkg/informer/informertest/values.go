@@ -1,0 +1,99 @@
+package informertest
+
+import (
+	"cmp"
+	"math"
+	"math/rand/v2"
+	"regexp/syntax"
+	"slices"
+	"strings"
+
+	"k8s.io/kube-openapi/pkg/validation/spec"
+)
+
+// candidates returns the values to try in a field, the likeliest mistake first. The schema may refuse any of them.
+func candidates(s *spec.Schema) []any {
+	values := []any{
+		"1d", "1", "x", "", "1s", "9999999h", "1e1.5", "1e-999999999",
+		"2026-01-01T00:00:00Z", "2026-01-01t00:00:00z", "2026-01-01T00:00:00.000000Z", "2026-01-01T00:00:00.000000+99:99",
+		// One of each common format.
+		"2026-01-01", "eA==", "192.0.2.1", "2001:db8::1", "192.0.2.0/24", "00:00:5e:00:53:01", "https://example.com", "a@example.com",
+		"f47ac10b-58cc-4372-a567-0e02b2c3d479",
+		int64(1), int64(0), int64(-1), 1.5, 1e39, true, false, []any{}, []any{"x"}, map[string]any{}, nil,
+	}
+	for _, bits := range []int{7, 8, 15, 16, 31, 32} { // just beyond each integer type
+		values = append(values, int64(1)<<bits, -int64(1)<<bits-1)
+	}
+	values = append(values, 1.0000000001) // the validator rounds it when it looks for an integer
+	for _, bound := range []*float64{s.Minimum, s.Maximum, s.MultipleOf} {
+		if bound != nil && math.Abs(*bound) < math.MaxInt64 { // the bound itself may be excluded
+			values = append(values, int64(*bound), int64(*bound)+1, int64(*bound)-1, *bound+0.5)
+		}
+	}
+	if s.MultipleOf != nil {
+		values = append(values, int64(*s.MultipleOf)<<32)
+	}
+	if s.MinLength != nil {
+		values = append(values, strings.Repeat("x", int(*s.MinLength)))
+	}
+	for _, part := range append([]spec.Schema{*s}, slices.Concat(s.AllOf, s.AnyOf, s.OneOf)...) {
+		values = append(values, part.Enum...)
+		for _, match := range matches(part.Pattern) {
+			values = append(values, match)
+		}
+	}
+	return values
+}
+
+// matches returns strings that are likely to match a pattern, the shortest first. Long runs of nines are among them,
+// because a pattern that has the syntax right often admits a number that overflows.
+func matches(pattern string) []string {
+	re, err := syntax.Parse(pattern, syntax.Perl)
+	if pattern == "" || err != nil {
+		return nil
+	}
+	const samples, longestRun = 240, 24
+	random := rand.New(rand.NewPCG(1, 1))
+	var found []string
+	for i := range samples {
+		found = append(found, string(appendMatch(nil, re, random, i%longestRun)))
+	}
+	slices.SortFunc(found, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+	return slices.Compact(found)
+}
+
+// appendMatch appends a random match of re, in which a repetition is either as short as it can be, or longer by run.
+func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, run int) []rune {
+	least, most := 1, 1
+	switch re.Op {
+	case syntax.OpLiteral:
+		return append(text, re.Rune...)
+	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		return append(text, 'x')
+	case syntax.OpCharClass:
+		if len(re.Rune) == 0 {
+			return text
+		}
+		bounds := re.Rune[random.IntN(len(re.Rune)/2)*2:]
+		low, high := bounds[0], max(bounds[0], min(bounds[1], '~'))
+		return append(text, min(high, low+random.Int32N(2*(high-low)+1))) // half of the time the last, such as 9
+	case syntax.OpAlternate:
+		return appendMatch(text, re.Sub[random.IntN(len(re.Sub))], random, run)
+	case syntax.OpQuest:
+		least = 0
+	case syntax.OpStar:
+		least, most = 0, -1
+	case syntax.OpPlus:
+		most = -1
+	case syntax.OpRepeat:
+		least, most = re.Min, re.Max
+	}
+	const longEnough = 100 // nested repetitions multiply
+	wanted := least + run*random.IntN(2)
+	for i := 0; i < least || i < wanted && i != most && len(text) < longEnough; i++ {
+		for _, sub := range re.Sub {
+			text = appendMatch(text, sub, random, run)
+		}
+	}
+	return text
+}
