@@ -1,0 +1,14 @@
+package main
+
+import (
+	"testing"
+
+	examplev1 "example.com/platform/apis/example/v1"
+	"github.com/steadwatch/steadwatch/pkg/informer/informertest"
+)
+
+func TestCRDsAdmitOnlyWhatDecodes(t *testing.T) {
+	informertest.CheckCRD(t, "manifests/crd/example.com_foos.yaml", &examplev1.Foo{})
+	informertest.CheckCRD(t, "manifests/crd/example.com_cronjobs.yaml", &examplev1.CronJob{})
+	informertest.CheckCRD(t, "manifests/crd/example.com_tenants.yaml", &examplev1.Tenant{})
+}
