@@ -317,6 +317,7 @@ func TestApplyCreatesAChildOnlyWhereTheGarbageCollectorFindsItsOwner(t *testing.
 		"the namespace defaults to the owner's": {calls: []call{{request: applyCreate}}},
 		"the owner's namespace":                 {namespace: "prod", calls: []call{{request: applyCreate}}},
 		"another namespace":                     {namespace: "dev", wantTerminal: true},
+		"none, and the owner has none":          {owner: []change{clusterScoped}, wantTerminal: true},
 		"any namespace for a cluster-scoped owner": {
 			owner:     []change{clusterScoped},
 			namespace: "dev",

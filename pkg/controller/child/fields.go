@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/lru"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 	"sigs.k8s.io/structured-merge-diff/v6/value"
@@ -22,7 +25,8 @@ var (
 
 	// untracked are the fields of a configuration that the API server leaves out of managedFields.
 	untracked = fieldpath.NewSet(pathOf("apiVersion"), pathOf("kind"), pathOf("status"),
-		pathOf("metadata", "name"), pathOf("metadata", "namespace"))
+		pathOf("metadata", "name"), pathOf("metadata", "namespace"), pathOf("metadata", "generation"),
+		pathOf("metadata", "creationTimestamp"))
 )
 
 func pathOf(names ...string) (path fieldpath.Path) {
@@ -32,7 +36,7 @@ func pathOf(names ...string) (path fieldpath.Path) {
 	return path
 }
 
-func contentOf(o runtime.Object) map[string]any {
+func contentOf(o informer.Object) map[string]any {
 	content, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o) // it was decoded from the API server's response
 	return content
 }
@@ -64,14 +68,66 @@ func within(fields, roots *fieldpath.Set) *fieldpath.Set {
 
 // missingFields returns, sorted, the fields of desired that are not in owned. A field manager loses a field whenever
 // another writer changes or removes it, so this detects drift without a schema and without comparing values.
-func missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, current runtime.Object) []fieldpath.Path {
+func missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, current informer.Object) []fieldpath.Path {
 	var live any
-	if strings.Contains(desired.GetAPIVersion(), ".") { // only then can it be a custom resource with free-form fields
+	if mayBeFreeForm(desired.GroupVersionKind().Group) {
 		live = contentOf(current)
 	}
 	missing := slices.DeleteFunc(missingBelow(owned, desired.Object, live), untracked.Has)
+	if len(missing) > 0 {
+		leaves := managedFields(current, func(metav1.ManagedFieldsEntry) bool { return true }).Leaves()
+		missing = slices.DeleteFunc(missing, func(path fieldpath.Path) bool {
+			return hasNothingToOwn(valueAt(desired.Object, path), path, leaves)
+		})
+	}
 	slices.SortFunc(missing, fieldpath.Path.Compare)
 	return missing
+}
+
+// mayBeFreeForm reports whether a group can be one of custom resources. The values of built-in kinds must not be compared,
+// because the API server drops the empty ones.
+func mayBeFreeForm(group string) bool {
+	return strings.Contains(group, ".") && !builtInKinds().IsGroupRegistered(group)
+}
+
+// builtInKinds is not client-go's scheme.Scheme, because programs add their custom resources to that one.
+var builtInKinds = sync.OnceValue(func() *runtime.Scheme {
+	kinds := runtime.NewScheme()
+	utilruntime.Must(scheme.AddToScheme(kinds))
+	return kinds
+})
+
+// hasNothingToOwn reports whether the value at path consists only of empty lists that are merged by item, as "env: []" is.
+// Those never appear in managedFields. An atomic list does, so if it was lost, it is among the leaves of another manager.
+func hasNothingToOwn(desired any, path fieldpath.Path, leaves *fieldpath.Set) bool {
+	if leaves.Has(path) {
+		return false
+	}
+	switch desired := desired.(type) {
+	case []any:
+		return len(desired) == 0
+	case map[string]any:
+		for name, field := range desired {
+			if !hasNothingToOwn(field, slices.Concat(path, pathOf(name)), leaves) {
+				return false
+			}
+		}
+		return len(desired) > 0 // an empty map, such as emptyDir, has an owner
+	default:
+		return false
+	}
+}
+
+// valueAt returns the part of content that path selects, or nil.
+func valueAt(content any, path fieldpath.Path) any {
+	for _, element := range path {
+		if fields, isMap := content.(map[string]any); isMap && element.FieldName != nil {
+			content = fields[*element.FieldName]
+		} else {
+			content = itemFor(element, content)
+		}
+	}
+	return content
 }
 
 // missingBelow is missingFields for the members of one map or list. live is its current value, or nil if unknown.

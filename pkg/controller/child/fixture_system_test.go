@@ -1,7 +1,6 @@
 package child_test
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"os"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -42,7 +42,8 @@ type fixture struct {
 	t        *testing.T
 	resource schema.GroupVersionResource
 	kube     kubernetes.Interface
-	other    dynamic.ResourceInterface // another writer
+	other    dynamic.ResourceInterface              // another writer
+	client   dynamic.NamespaceableResourceInterface // that of the Set
 	owner    *corev1.ServiceAccount
 	cached   *informer.Shared[object]
 	set      *child.Set[object]
@@ -69,9 +70,8 @@ func newFixture(t *testing.T, resource schema.GroupVersionResource) *fixture {
 
 	config := control.Config()
 	config.Wrap(f.recordRequests)
-	client := dynamic.NewForConfigOrDie(config).Resource(resource)
-	clientFor := func(namespace string) typedClient { return typedClient{client.Namespace(namespace)} }
-	f.set = child.NewSet(ownerKind, f.cached, clientFor, fieldManager)
+	f.client = dynamic.NewForConfigOrDie(config).Resource(resource)
+	f.set = child.NewSet(ownerKind, f.cached, child.Dynamic(f.client, meta.RESTScopeNamespace), fieldManager)
 	return f
 }
 
@@ -165,21 +165,6 @@ func (f *fixture) waitForDeploymentController() {
 		}
 		return err
 	})
-}
-
-// typedClient gives the dynamic client the signatures of a generated one.
-type typedClient struct{ dynamic.ResourceInterface }
-
-func (c typedClient) Get(ctx context.Context, name string, options metav1.GetOptions) (object, error) {
-	return c.ResourceInterface.Get(ctx, name, options)
-}
-
-func (c typedClient) Create(ctx context.Context, o object, options metav1.CreateOptions) (object, error) {
-	return c.ResourceInterface.Create(ctx, o, options)
-}
-
-func (c typedClient) Delete(ctx context.Context, name string, options metav1.DeleteOptions) error {
-	return c.ResourceInterface.Delete(ctx, name, options)
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)

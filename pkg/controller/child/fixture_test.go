@@ -48,11 +48,6 @@ var (
 
 type object = *unstructured.Unstructured
 
-// configuration is an apply configuration of any kind.
-type configuration map[string]any
-
-func (configuration) IsApplyConfiguration() {}
-
 // parseYAML is for literals in tests, so an error is a typo.
 func parseYAML(text string) map[string]any {
 	var content map[string]any
@@ -63,7 +58,7 @@ func parseYAML(text string) map[string]any {
 }
 
 // parse returns the configuration of a child named "x".
-func parse(t *testing.T, manifest string) configuration {
+func parse(t *testing.T, manifest string) child.Unstructured {
 	t.Helper()
 	content := parseYAML(manifest)
 	if err := unstructured.SetNestedField(content, "x", "metadata", "name"); err != nil {
