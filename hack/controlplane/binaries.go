@@ -40,8 +40,8 @@ func findBinaries(ctx context.Context, names []string, build bool, out io.Writer
 	case err != nil:
 		return nil, err
 	case !build:
-		return nil, fmt.Errorf("%w: no %s in %s: run \"go run ./hack/controlplane/cmd/controlplane build %s\"",
-			ErrNoBinaries, strings.Join(missing, ", "), r.cache, strings.Join(missing, " "))
+		return nil, fmt.Errorf("%w: no %s in %s: run \"go run %s build %s\"", ErrNoBinaries, strings.Join(missing, ", "), r.cache,
+			"github.com/steadwatch/steadwatch/hack/controlplane/cmd/controlplane", strings.Join(missing, " "))
 	}
 	if err := r.get(ctx, missing, out); err != nil {
 		return nil, err

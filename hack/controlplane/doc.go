@@ -24,7 +24,7 @@
 // The programs are looked for in the folder that KUBEBUILDER_ASSETS names and in
 // a cache. "controlplane build", or Config.Build, gets what is missing: official
 // programs from dl.k8s.io, or the server that STEADWATCH_K8S_MIRROR names, and the
-// others from their source, by the versions in binaries/go.mod.
+// others from their source, by the versions in binaries/pinned.mod.
 //
 // # Limits
 //

@@ -18,8 +18,7 @@ import (
 	"time"
 )
 
-// mainPackages has the main package of every program. The module in the folder
-// binaries has their versions.
+// mainPackages has the main package of every program. binaries/pinned.mod has their versions.
 var mainPackages = map[string]string{
 	"etcd":                    "go.etcd.io/etcd/server/v3",
 	"kube-apiserver":          "k8s.io/kubernetes/cmd/kube-apiserver",
@@ -35,9 +34,9 @@ func isPublished(name, goos string) bool {
 	return name == "kubectl" || (isServer && goos == "linux")
 }
 
-// release is the version of the control plane that binaries/go.mod names.
+// release is the version of the control plane that binaries/pinned.mod names.
 type release struct {
-	module  string // the folder of go.mod
+	module  string // the folder of pinned.mod
 	version string // of Kubernetes
 	server  string // has the official programs of Kubernetes
 	cache   string // the folder for the programs
@@ -49,7 +48,7 @@ var kubernetesVersion = regexp.MustCompile(`k8s\.io/kubernetes (v\S+)`)
 func pinnedRelease() (release, error) {
 	_, source, _, _ := runtime.Caller(0)
 	module := filepath.Join(filepath.Dir(source), "binaries")
-	versions, err := os.ReadFile(filepath.Join(module, "go.mod"))
+	versions, err := os.ReadFile(filepath.Join(module, "pinned.mod"))
 	if err != nil {
 		return release{}, fmt.Errorf("find the versions of the control plane: %w: run this from its source and "+
 			"without -trimpath, or set KUBEBUILDER_ASSETS to a folder with the programs", err)
@@ -166,7 +165,9 @@ func (r release) compile(ctx context.Context, names []string, out io.Writer) err
 	linkerFlags := "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=" + r.version
 	for _, name := range names {
 		err := r.install(name, func(file *os.File) error {
-			cmd := exec.CommandContext(ctx, "../../goenv.sh", "go", "build", "-o", file.Name(), linkerFlags, mainPackages[name])
+			// A downloaded module has no executable files, and no folder with a go.mod of its own.
+			cmd := exec.CommandContext(ctx, "bash", "../../goenv.sh",
+				"go", "build", "-modfile=pinned.mod", "-o", file.Name(), linkerFlags, mainPackages[name])
 			cmd.Dir = r.module
 			cmd.Env = append(os.Environ(), "GOWORK=off")
 			// It removes its temporary files when it is interrupted.
