@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# Regenerates deepcopy, the clientset with its fake, listers and CRDs, with the generators that Steadwatch pins.
-# TOOLS can name a folder that has them already.
+# Regenerates deepcopy, the clientset with its fake, listers and CRDs.
+# TOOLS can name a folder that has the generators already.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 if [ -z "${TOOLS:-}" ]; then
   TOOLS=$(mktemp -d)
   trap 'rm -rf "$TOOLS"' EXIT
-  GOBIN=$TOOLS go install -C "$(go list -m -f '{{.Dir}}' github.com/steadwatch/steadwatch)/hack/tools" \
-    k8s.io/code-generator/cmd/{deepcopy,client,lister,informer}-gen sigs.k8s.io/controller-tools/cmd/controller-gen
+  GOBIN=$TOOLS go install k8s.io/code-generator/cmd/{deepcopy,client,lister,informer}-gen@v0.37.2
+  GOBIN=$TOOLS go install sigs.k8s.io/controller-tools/cmd/controller-gen@v0.23.0
 fi
 
 module=$(go list -m)
@@ -21,6 +21,7 @@ rm -rf generated manifests/crd
 "$TOOLS/controller-gen" crd paths=./apis/... output:crd:dir=manifests/crd
 
 # Only the example in adopt/ needs generated informers. A new controller does not.
+[ -d adopt ] || exit 0
 "$TOOLS/informer-gen" --output-dir generated/informers --output-pkg "$module/generated/informers" \
   --versioned-clientset-package "$module/generated/clientset/versioned" \
   --listers-package "$module/generated/listers" "$api"

@@ -2,4 +2,5 @@
 //
 // +k8s:deepcopy-gen=package
 // +groupName=example.com
+// +groupGoName=Example
 package v1

@@ -1,0 +1,53 @@
+#!/usr/bin/env bash
+# Copies the controllers of docs/examples into a new folder, under your names:
+#
+#   hack/new-controller.sh ../shop github.com/acme/shop shop.acme.io
+#
+# The folder's name becomes that of the controller, its namespace, its roles and its Leases.
+set -euo pipefail
+fail() { echo "$1" >&2; exit 1; }
+
+[ $# -eq 3 ] || fail "usage: $0 FOLDER GO_MODULE API_GROUP"
+folder=$1 module=$2 group=$3
+name=$(basename "$folder")
+export LC_ALL=C # for [a-z]
+label='[a-z]([-a-z0-9]*[a-z0-9])?'
+[[ $name =~ ^$label$ ]] || fail "FOLDER: got the name \"$name\", want lowercase letters, digits and hyphens"
+[[ $module =~ ^[A-Za-z0-9][-A-Za-z0-9._~/]*$ ]] || fail "GO_MODULE: got \"$module\", want a path such as github.com/acme/shop"
+[[ $group =~ ^$label(\.[-a-z0-9]+)+$ ]] || fail "API_GROUP: got \"$group\", want a domain such as shop.acme.io"
+[ ! -e "$folder" ] || fail "FOLDER: $folder exists: choose a new one"
+
+# For shop.acme.io, the types are in apis/shop/v1 and the clientset has the method ShopV1.
+package=$(echo "${group%%.*}" | tr -d -)
+go_name=$(echo "${package:0:1}" | tr a-z A-Z)${package:1}
+
+steadwatch=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+cp -R "$steadwatch/docs/examples" "$folder"
+cd "$folder"
+for program in */main.go; do # the other examples
+  rm -r "$(dirname "$program")"
+done
+rm -r generated internal/footest manifests/crd
+rmdir internal 2>/dev/null || true
+[ "$package" = example ] || mv apis/example "apis/$package"
+
+# In two steps, because a new name can contain an old one.
+for file in $(find . -type f); do
+  sed -i.old \
+    -e 's|registry\.example\.com|@REGISTRY@|g' \
+    -e 's|example\.com/platform|@MODULE@|g' \
+    -e 's|example\.com|@GROUP@|g' \
+    -e "s|platform_|@METRIC@_|g" \
+    -e 's|platform|@NAME@|g' \
+    -e "s|/example/v1|/$package/v1|g" \
+    -e "s|ExampleV1|${go_name}V1|g" \
+    -e "s|groupGoName=Example|groupGoName=$go_name|" \
+    -e "s|@REGISTRY@|registry.example.com|g; s|@MODULE@|$module|g; s|@GROUP@|$group|g; s|@NAME@|$name|g; s|@METRIC@|${name//-/_}|g" \
+    "$file"
+  rm "$file.old"
+done
+
+go mod edit -replace "github.com/steadwatch/steadwatch=$steadwatch"
+./update-codegen.sh
+go mod tidy
+go fmt ./... >/dev/null # the order of imports depends on the module's name
