@@ -10,7 +10,7 @@ import (
 
 // Every block of Go in the tutorials must be quoted from the examples, which are compiled and tested.
 func TestExcerptsMatchTheExamples(t *testing.T) {
-	sources := read(t, "examples/*.go") + read(t, "examples/*/main.go")
+	sources := read(t, "examples/*.go") + read(t, "examples/*/main.go") + read(t, "../pkg/controller/child/recipes_system_test.go")
 	for _, page := range []string{"embed.md", "pipeline.md"} {
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
 		if len(blocks) == 0 {
