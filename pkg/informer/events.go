@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,14 +21,14 @@ import (
 // after that Event has expired, which by default takes an hour.
 const (
 	eventPollInterval   = 2 * time.Second  // how often the store is asked for undecodable objects
-	eventRepeatInterval = 15 * time.Minute // how often an Event is created, in case it has expired
-	eventRetryInterval  = time.Minute      // after a failure
+	eventRepeatInterval = 16 * time.Minute // how often an Event is created, so that one attempt comes just after its hour
+	eventRetryInterval  = time.Minute      // after a failure that may pass
 )
 
 // runEvents keeps a Warning Event on each undecodable object, until ctx is canceled.
 func (i *Informer) runEvents(ctx context.Context, source string) {
 	config := rest.CopyConfig(i.spec.config)
-	config.Timeout = time.Minute
+	config.Timeout, config.RateLimiter, config.QPS, config.Burst = time.Minute, nil, rest.DefaultQPS, rest.DefaultBurst
 	client, err := coreclient.NewForConfig(config)
 	if err != nil {
 		klog.FromContext(ctx).Error(err, "Cannot create a client for Events")
@@ -44,14 +45,15 @@ func (i *Informer) runEvents(ctx context.Context, source string) {
 				continue
 			}
 			_, err := client.Events(event.Namespace).Create(ctx, event, metav1.CreateOptions{})
-			switch {
-			case ctx.Err() != nil:
+			if ctx.Err() != nil {
 				return
-			case err == nil, apierrors.IsAlreadyExists(err):
-				due[event.Name] = time.Now().Add(eventRepeatInterval)
-			default:
+			}
+			due[event.Name] = time.Now().Add(eventRepeatInterval)
+			if err != nil && !apierrors.IsAlreadyExists(err) {
 				klog.FromContext(ctx).Error(err, "Cannot create an Event for an undecodable object", "object", klog.KObj(u))
-				due[event.Name] = time.Now().Add(eventRetryInterval)
+				if !apierrors.IsForbidden(err) { // as it is without the permission, and in a namespace that is being deleted
+					due[event.Name] = time.Now().Add(eventRetryInterval)
+				}
 			}
 		}
 	}, eventPollInterval)
@@ -59,7 +61,11 @@ func (i *Informer) runEvents(ctx context.Context, source string) {
 
 // newUndecodableEvent derives the Event's name from what it says, so that all replicas create the same one.
 func (i *Informer) newUndecodableEvent(u *UndecodableError, source string) *corev1.Event {
-	message := fmt.Sprintf("%v. To fix it: %s", u, u.Fix(i.String()))
+	advice := "To fix it"
+	if strings.HasPrefix(u.Field, "/status/") {
+		advice += " (without --subresource if the CRD has none)"
+	}
+	message := fmt.Sprintf("%v. %s: %s", u, advice, u.Fix(i.String()))
 	hash := sha256.Sum256([]byte(source + "/" + string(u.UID) + "/" + message))
 	now := metav1.Now()
 	return &corev1.Event{

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -70,7 +69,12 @@ func restrictToFactory(o Options, factory any, clusterScoped bool) (Options, err
 }
 
 // joinSelectors returns a selector that matches what both do.
-func joinSelectors(a, b string) string { return strings.Trim(a+","+b, ",") }
+func joinSelectors(a, b string) string {
+	if a == "" || b == "" {
+		return a + b
+	}
+	return a + "," + b
+}
 
 // readFactory returns the namespace and the list options of a generated factory. It has no method for them, so they are
 // read from its unexported fields. Without those this fails, because a guess could widen a controller to the whole cluster.
@@ -101,13 +105,26 @@ func isClusterScoped(clientset reflect.Type, example Object) bool {
 			if !returnsInterface(getter) {
 				continue
 			}
-			get, found := getter.Type.Out(0).MethodByName("Get")
-			if found && get.Type.NumOut() > 0 && get.Type.Out(0) == reflect.TypeOf(example) {
+			if lists(getter.Type.Out(0), example) {
 				return getter.Type.NumIn() == 0
 			}
 		}
 	}
 	return false
+}
+
+// lists reports whether a generated client's List returns objects of the type of example.
+func lists(client reflect.Type, example Object) bool {
+	list, found := client.MethodByName("List")
+	if !found || list.Type.NumOut() == 0 {
+		return false
+	}
+	result := list.Type.Out(0) // *NodeList
+	if result.Kind() != reflect.Pointer || result.Elem().Kind() != reflect.Struct {
+		return false
+	}
+	items, found := result.Elem().FieldByName("Items")
+	return found && items.Type == reflect.SliceOf(reflect.TypeOf(example).Elem())
 }
 
 func returnsInterface(m reflect.Method) bool {

@@ -28,7 +28,8 @@ func TestIntoNeverCachesMoreThanTheFactoryWould(t *testing.T) {
 			factory: scope{"a", "b in (c, d)", "e=f"}, into: scope{"a", "!g", "h=i"}, want: scope{"a", "b in (c, d),!g", "e=f,h=i"},
 		},
 		{name: "a cluster-scoped kind", example: &corev1.Node{}, factory: scope{"a", "b=c", ""}, want: scope{"", "b=c", ""}},
-		{name: "a cluster-scoped kind with the namespace repeated", example: &corev1.Namespace{}, factory: scope{Namespace: "a"}, into: scope{Namespace: "a"}},
+		{name: "the same with the namespace repeated", example: &corev1.Node{}, factory: scope{Namespace: "a"}, into: scope{Namespace: "a"}},
+		{name: "an escaped comma", example: &corev1.Pod{}, factory: scope{Fields: `a=b\,`}, want: scope{Fields: `a=b\,`}},
 		{
 			name: "two namespaces", example: &corev1.Pod{}, factory: scope{Namespace: "a"}, into: scope{Namespace: "b"},
 			wantErr: `the factory is for namespace "a", but Options.Namespace is "b": leave that out`,

@@ -35,9 +35,12 @@ func (m *Monitor) Informers() []*Informer {
 }
 
 // ListError returns the first error of [Informer.ListError] among the running informers of a resource, in any version.
-// It also fails if none of them watches the namespace.
+// It also fails if none of them watches the namespace. It knows nothing of informers that have not started, and ignores those
+// for metadata, which say nothing about whole objects.
 func (m *Monitor) ListError(resource schema.GroupVersionResource, namespace string, selector labels.Selector) error {
-	informers := slices.DeleteFunc(m.Informers(), func(i *Informer) bool { return i.Resource().GroupResource() != resource.GroupResource() })
+	informers := slices.DeleteFunc(m.Informers(), func(i *Informer) bool {
+		return i.Resource().GroupResource() != resource.GroupResource() || i.spec.objectType == metadataType
+	})
 	if len(informers) == 0 {
 		return fmt.Errorf("no informer of this Monitor runs for %v: watch that resource before you ask", resource.GroupResource())
 	}

@@ -111,7 +111,7 @@ func TestRelistAfterAMissedChangeIsCounted(t *testing.T) {
 // eventServer is an interceptor that records the name of the object of each Event that is created.
 type eventServer struct {
 	recorder
-	forbidden atomic.Bool
+	failure atomic.Int32 // the status code, or 0
 }
 
 func (s *eventServer) intercept(w http.ResponseWriter, r *http.Request) bool {
@@ -124,8 +124,8 @@ func (s *eventServer) intercept(w http.ResponseWriter, r *http.Request) bool {
 		s.t.Errorf("got a body that is no Event: %v", err)
 	}
 	s.record(event.InvolvedObject.Name)
-	if s.forbidden.Load() {
-		w.WriteHeader(http.StatusForbidden)
+	if code := s.failure.Load(); code != 0 {
+		w.WriteHeader(int(code))
 	} else {
 		fmt.Fprint(w, `{"apiVersion":"v1","kind":"Event"}`)
 	}
@@ -150,11 +150,12 @@ func TestEventIsKeptOnAnObjectWhileItIsUndecodable(t *testing.T) {
 		wantAfter(time.Minute) // the error is the same
 		wantAfter(eventRepeatInterval, "listed")
 
-		events.forbidden.Store(true)
+		events.failure.Store(http.StatusInternalServerError)
 		server.send(event("MODIFIED", widget("listed", "u", 12, validSpec)), event("MODIFIED", widget("good", "v", 13, invalidSpec)))
 		wantAfter(10*time.Second, "good")
-		events.forbidden.Store(false)
+		events.failure.Store(http.StatusForbidden)
 		wantAfter(eventRetryInterval, "good")
+		wantAfter(10 * eventRetryInterval)
 
 		server.send(event("DELETED", widget("good", "v", 14, invalidSpec)))
 		wantAfter(2 * eventRepeatInterval)
@@ -210,6 +211,7 @@ func TestListErrorFailsForWhatIsNotCached(t *testing.T) {
 		server, monitor := newFakeServer(t, always(widgetList(10))), &Monitor{}
 		server.intercept(respondWith(http.StatusNotFound, "", listRequest))
 		startWidgetInformer(t, server.config(), Options{Monitor: monitor, Namespace: "n"})
+		newTestInformer[*metav1.PartialObjectMetadata](t, server.config(), configMaps, Options{Monitor: monitor}).start() // decodes anything
 
 		for want, err := range map[string]error{
 			"has not synced":                       monitor.ListError(widgets, "n", nil),
