@@ -38,6 +38,12 @@ type object struct {
 
 func (o object) String() string { return path.Join(o.Metadata.Namespace, o.Metadata.Name) }
 
+// holder returns the name of the pod that holds a Lease, or "".
+func (o object) holder() string {
+	pod, _, _ := strings.Cut(o.Spec.HolderIdentity, "_")
+	return pod
+}
+
 // cluster runs kubectl.
 type cluster struct {
 	flags      []string          // for every invocation
@@ -81,21 +87,37 @@ func (c *cluster) resourceOf(ctx context.Context, o object) (group, resource str
 	return "", "", errors.Join(fmt.Errorf("cannot discover %s at %s", o.Kind, uri), err)
 }
 
-// leases returns the managers' leader election Leases that match NAMESPACE[/NAME] and have a holder: at least one, or
+// leases returns the managers' leader election Leases that match NAMESPACE[/NAME] and whose holder runs: at least one, or
 // an error.
 func (c *cluster) leases(ctx context.Context, filter string) ([]object, error) {
 	namespace, name, _ := strings.Cut(filter, "/")
 	leases, err := c.get(ctx, namespace, filter == "", "leases.coordination.k8s.io", "-l=steadwatch.tejo.dev/manager")
-	if err != nil && filter == "" {
+	switch {
+	case err != nil && filter == "":
 		return c.leases(ctx, "steadwatch-system") // for users without cluster-wide access
+	case err != nil && strings.Contains(err.Error(), "Forbidden"):
+		return nil, fmt.Errorf("you need the permissions to list leases, get pods and create pods/portforward in the controller's "+
+			"namespace, %s. Without them, use kubectl describe, which shows the object's status and Events: %w", namespace, err)
+	case err != nil:
+		return nil, err
 	}
 	leases = slices.DeleteFunc(leases, func(lease object) bool {
-		return lease.Spec.HolderIdentity == "" || name != "" && name != lease.Metadata.Name
+		return name != "" && name != lease.Metadata.Name || !c.hasHolder(ctx, lease)
 	})
 	if len(leases) == 0 {
-		return nil, errors.Join(errors.New("no leader found: check that the controller is running, and --lease"), err)
+		return nil, errors.New("no leader found: check that the controller is running, and --lease")
 	}
 	return leases, nil
+}
+
+// hasHolder is false if a Lease was released, or if its holder's pod is gone, as after a shard was removed. It does not look at
+// the expiry, because this machine's clock may be wrong.
+func (c *cluster) hasHolder(ctx context.Context, lease object) bool {
+	if lease.holder() == "" {
+		return false
+	}
+	_, err := c.get(ctx, lease.Metadata.Namespace, false, "pod/"+lease.holder())
+	return err == nil || !strings.Contains(err.Error(), "(NotFound)") // forward reports any other error
 }
 
 // forward returns a local address for the debug port of a Lease's holder, valid until ctx is canceled. It never picks
@@ -108,7 +130,7 @@ func (c *cluster) forward(ctx context.Context, candidates ...object) (address st
 	if address, found := c.forwarded[lease.String()]; found {
 		return address, nil
 	}
-	pod, _, _ := strings.Cut(lease.Spec.HolderIdentity, "_")
+	pod := lease.holder()
 	port := lease.Metadata.Labels["steadwatch.tejo.dev/debug-port"]
 	args := []string{"port-forward", "pod/" + pod, "-n", lease.Metadata.Namespace, ":" + port}
 	kubectl := exec.CommandContext(ctx, "kubectl", append(args, c.flags...)...)

@@ -79,6 +79,11 @@ func TestKubectl(t *testing.T) {
 	f.must(f.control.Apply(t.Context(), fmt.Appendf(nil, pluginRBAC, f.ns)))
 	expect("explain webapp/web -n NS --lease NS --as oncall", 0, "converged: ")
 	expect("queue --as oncall", 2, `in the namespace "steadwatch-system"`)
+	expect("explain webapp/web -n NS --as oncall", 2, "you need the permissions to list leases")
+
+	// Helm removes a shard's permissions together with its pod, so its Lease is not released.
+	f.must(f.control.Apply(t.Context(), fmt.Appendf(nil, abandonedLease, f.ns)))
+	expect("explain webapp/stray -n NS", 1, `shard "green", which is not running`)
 
 	f.runNamespaceManager("rival")
 	expect("explain ns/default", 2, "several leaders")
@@ -96,6 +101,15 @@ func TestKubectl(t *testing.T) {
 	f.must(open.Wait())
 	poll.Eventually(t, "all port forwarding to end", func() error { return equal(connections.Load(), 0) })
 }
+
+const abandonedLease = `
+apiVersion: coordination.k8s.io/v1
+kind: Lease
+metadata:
+  name: steadwatch-shard-green
+  namespace: %s
+  labels: {steadwatch.tejo.dev/manager: steadwatch, steadwatch.tejo.dev/shard: green, platform.tejo.dev/webapps: reconciled}
+spec: {holderIdentity: removed-pod_1, leaseDurationSeconds: 15, renewTime: "2020-01-01T00:00:00.000000Z"}`
 
 const pluginRBAC = `
 apiVersion: rbac.authorization.k8s.io/v1
