@@ -46,13 +46,15 @@ type reconcileCase struct {
 	spec           func(*spec)
 	onlyFeature    gatewayv1.FeatureName // the only one that the GatewayClass lists
 	servedHostname gatewayv1.Hostname    // by an existing HTTPRoute on the Gateway "old", which is not cached
+	listeners      []gatewayv1.Listener  // of the Gateway; only the one named https has a status
 	denied         string                // a resource whose patches are denied
 
 	// What the gateway reports, in the form that conditions parses.
 	gateway     string
 	listener    string
 	listenerSet string
-	httpRoute   string // Accepted=True by default
+	httpRoute   string                             // Accepted=True by default
+	otherEntry  func(*gatewayv1.RouteParentStatus) // changes a copy of the HTTPRoute's entry, which then comes first
 
 	wantReason  string // of the Ready condition, which is True only for Accepted
 	wantMessage string // a part of its message
@@ -64,7 +66,12 @@ func TestReconcileAppliesTheHTTPRouteAndReportsTheFirstProblem(t *testing.T) {
 	withTLS := func(s *spec) { s.TLSSecret = "tls" }
 	withTimeout := func(s *spec) { s.Timeout = &metav1.Duration{Duration: time.Second} }
 	withListener := func(s *spec) { s.Gateway.SectionName = "https" }
+	listener := func(name, hostname string, protocol gatewayv1.ProtocolType, from gatewayv1.FromNamespaces) gatewayv1.Listener {
+		return gatewayv1.Listener{Name: gatewayv1.SectionName(name), Hostname: new(gatewayv1.Hostname(hostname)), Protocol: protocol,
+			AllowedRoutes: &gatewayv1.AllowedRoutes{Namespaces: &gatewayv1.RouteNamespaces{From: &from}}}
+	}
 	const (
+		notProgrammed = "Accepted=True Programmed=False:Invalid"
 		onGateway     = "Gateway/public/ [a b]"
 		onListener    = "Gateway/public/https [a b]"
 		onListenerSet = "ListenerSet/web/ [a b]"
@@ -157,6 +164,69 @@ func TestReconcileAppliesTheHTTPRouteAndReportsTheFirstProblem(t *testing.T) {
 			wantApplied: onGateway,
 		},
 
+		"the only listener for one hostname is broken": {
+			listeners: []gatewayv1.Listener{
+				listener("https", "b", "HTTPS", "All"),
+				listener("other-hostname", "a", "HTTP", "All"),
+				listener("other-protocol", "", "TCP", "All"),
+				listener("other-namespace", "", "HTTP", "Same"),
+			},
+			listener:    notProgrammed,
+			wantReason:  "Invalid",
+			wantMessage: "listener https",
+			wantApplied: onGateway,
+		},
+		"the only listener for a wildcard is broken": {
+			spec:        func(s *spec) { s.Hostnames = []string{"a.b.example.com"} },
+			listeners:   []gatewayv1.Listener{listener("https", "*.example.com", "HTTPS", "All"), listener("apex", "example.com", "HTTP", "All")},
+			listener:    notProgrammed,
+			wantReason:  "Invalid",
+			wantApplied: "Gateway/public/ [a.b.example.com]",
+		},
+		"one of two listeners for a hostname is broken": {
+			listeners:   []gatewayv1.Listener{listener("https", "b", "HTTPS", "All"), listener("http", "", "HTTP", "Selector")},
+			listener:    notProgrammed,
+			wantReason:  "Accepted",
+			wantApplied: onGateway,
+		},
+
+		"an ExternalName Service needs no port": {
+			spec:        func(s *spec) { s.Backends[0].Service = "external" },
+			wantReason:  "Accepted",
+			wantApplied: onGateway,
+		},
+		"the gateway rejects an ExternalName Service": {
+			spec:        func(s *spec) { s.Backends[0].Service = "external" },
+			httpRoute:   "Accepted=True ResolvedRefs=False:UnsupportedValue",
+			wantReason:  "UnsupportedValue",
+			wantApplied: onGateway,
+		},
+
+		"another controller accepts the route": {
+			httpRoute: "Accepted=False:NotAllowed",
+			otherEntry: func(p *gatewayv1.RouteParentStatus) {
+				p.ControllerName, p.Conditions = "example.com/other", conditions("Accepted=True")
+			},
+			wantReason:  "NotAllowed",
+			wantStalled: true,
+			wantApplied: onGateway,
+		},
+		"another Gateway accepts the route": {
+			httpRoute: "Accepted=Unknown:Pending",
+			otherEntry: func(p *gatewayv1.RouteParentStatus) {
+				p.ParentRef.Name, p.Conditions = "old", conditions("Accepted=True")
+			},
+			wantReason:  "Pending",
+			wantApplied: onGateway,
+		},
+		"one listener rejects the route, and another accepts it": {
+			otherEntry: func(p *gatewayv1.RouteParentStatus) {
+				p.ParentRef.SectionName, p.Conditions = new(gatewayv1.SectionName("other")), conditions("Accepted=False:NoMatchingListenerHostname")
+			},
+			wantReason:  "Accepted",
+			wantApplied: onGateway,
+		},
+
 		"TLS, accepted": {
 			spec:           withTLS,
 			servedHostname: "a",
@@ -211,7 +281,8 @@ func (test reconcileCase) run(t *testing.T) {
 		c.routes.GetIndexer().Add(route),
 		c.gateways.GetIndexer().Add(test.cachedGateway()),
 		c.classes.GetIndexer().Add(test.cachedClass()),
-		services.GetIndexer().Add(cachedService(t)))
+		services.GetIndexer().Add(cachedService(t, "shop", corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 443}, {Port: 8080}}})),
+		services.GetIndexer().Add(cachedService(t, "external", corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName})))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -281,6 +352,7 @@ func (test reconcileCase) newRoute() *v1alpha1.ApplicationRoute {
 func (test reconcileCase) cachedGateway() *gatewayv1.Gateway {
 	gateway := &gatewayv1.Gateway{ObjectMeta: metav1.ObjectMeta{Namespace: "gateways", Name: "public"}}
 	gateway.Spec.GatewayClassName = "example"
+	gateway.Spec.Listeners = test.listeners
 	gateway.Status.Conditions = conditions(test.gateway)
 	gateway.Status.Listeners = []gatewayv1.ListenerStatus{{Name: "https", Conditions: conditions(test.listener)}}
 	trimGateway(gateway)
@@ -289,22 +361,24 @@ func (test reconcileCase) cachedGateway() *gatewayv1.Gateway {
 
 func (test reconcileCase) cachedClass() *gatewayv1.GatewayClass {
 	class := &gatewayv1.GatewayClass{ObjectMeta: metav1.ObjectMeta{Name: "example"}}
+	class.Spec.ControllerName = controllerName
 	if test.onlyFeature != "" {
 		class.Status.SupportedFeatures = []gatewayv1.SupportedFeature{{Name: test.onlyFeature}}
 	}
 	return class
 }
 
-func cachedService(t *testing.T) any {
+func cachedService(t *testing.T, name string, spec corev1.ServiceSpec) any {
 	t.Helper()
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "shop"}}
-	service.Spec.Ports = []corev1.ServicePort{{Port: 443}, {Port: 8080}}
+	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name}, Spec: spec}
 	ports, err := toServicePorts(service)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return ports
 }
+
+const controllerName = "example.com/gateway"
 
 var errDenied = apierrors.NewBadRequest("denied")
 
@@ -327,7 +401,13 @@ func (test reconcileCase) newGatewayClient(owner *v1alpha1.ApplicationRoute) *fa
 		client.applied = &gatewayv1.HTTPRoute{}
 		err := json.Unmarshal(action.(clienttesting.PatchAction).GetPatch(), client.applied)
 		reported := conditions(cmp.Or(test.httpRoute, "Accepted=True"))
-		client.applied.Status.Parents = []gatewayv1.RouteParentStatus{{Conditions: reported}}
+		own := gatewayv1.RouteParentStatus{ParentRef: client.applied.Spec.ParentRefs[0], ControllerName: controllerName, Conditions: reported}
+		client.applied.Status.Parents = []gatewayv1.RouteParentStatus{own}
+		if test.otherEntry != nil {
+			other := *own.DeepCopy()
+			test.otherEntry(&other)
+			client.applied.Status.Parents = []gatewayv1.RouteParentStatus{other, own}
+		}
 		return true, client.applied, err
 	})
 	if test.servedHostname != "" {

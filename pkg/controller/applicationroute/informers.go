@@ -113,11 +113,19 @@ func trimChild(o informer.Object) {
 	}
 }
 
-// trimGateway keeps the class and the conditions of a Gateway and of its listeners.
+// trimGateway keeps the class of a Gateway, what decides which listeners a route attaches to, and the conditions.
 func trimGateway(o informer.Object) {
 	trimMetadata(o)
 	gateway := o.(*gatewayv1.Gateway)
-	gateway.Spec = gatewayv1.GatewaySpec{GatewayClassName: gateway.Spec.GatewayClassName}
+	spec := gatewayv1.GatewaySpec{GatewayClassName: gateway.Spec.GatewayClassName}
+	for _, l := range gateway.Spec.Listeners {
+		kept := gatewayv1.Listener{Name: l.Name, Hostname: l.Hostname, Protocol: l.Protocol}
+		if allowed := l.AllowedRoutes; allowed != nil && allowed.Namespaces != nil {
+			kept.AllowedRoutes = &gatewayv1.AllowedRoutes{Namespaces: &gatewayv1.RouteNamespaces{From: allowed.Namespaces.From}}
+		}
+		spec.Listeners = append(spec.Listeners, kept)
+	}
+	gateway.Spec = spec
 	trimmed := gatewayv1.GatewayStatus{Conditions: clearTimes(gateway.Status.Conditions)}
 	for _, l := range gateway.Status.Listeners {
 		trimmed.Listeners = append(trimmed.Listeners, gatewayv1.ListenerStatus{Name: l.Name, Conditions: clearTimes(l.Conditions)})
@@ -137,16 +145,18 @@ func clearTimes(conditions []metav1.Condition) []metav1.Condition {
 // The informer still decodes a corev1.Service, because it would have to request any other type as JSON.
 type servicePorts struct {
 	metav1.PartialObjectMetadata
-	ports []int32
+	ports          []int32
+	isExternalName bool // its ports are optional, and mean nothing to Kubernetes
 }
 
 func (s *servicePorts) DeepCopyObject() runtime.Object {
-	return &servicePorts{*s.PartialObjectMetadata.DeepCopy(), slices.Clone(s.ports)}
+	return &servicePorts{*s.PartialObjectMetadata.DeepCopy(), slices.Clone(s.ports), s.isExternalName}
 }
 
 func toServicePorts(o any) (any, error) {
 	service := o.(*corev1.Service)
 	kept := &servicePorts{PartialObjectMetadata: metav1.PartialObjectMetadata{ObjectMeta: service.ObjectMeta}}
+	kept.isExternalName = service.Spec.Type == corev1.ServiceTypeExternalName
 	for _, p := range service.Spec.Ports {
 		kept.ports = append(kept.ports, p.Port)
 	}
