@@ -2,8 +2,10 @@ package child
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -12,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 // The token bucket for the reverts of one field of one child.
@@ -57,9 +61,9 @@ func describeWriter(child metav1.Object, field fieldpath.Path) string {
 }
 
 // evictReplacements retries a patch that was rejected because another writer has replaced a configured field by one
-// that cannot coexist with it: a port by one with the same name and another number, or one kind of probe by another.
-// Apply only removes fields that it owns, so their ownership is transferred first. If the patch was rejected for any
-// other reason, evictReplacements returns rejection.
+// that cannot coexist with it: a port by one with the same name and another number, or one kind of probe by another. It
+// does the same if the API server names the field that is in the way. Apply only removes fields that it owns, so their ownership
+// is transferred first. If the patch was rejected for any other reason, evictReplacements returns rejection.
 func (s *Set[T]) evictReplacements(ctx context.Context, patch *unstructured.Unstructured, rejection error) (none T, _ error) {
 	live, err := s.getLive(ctx, patch) // the cache may lack some managedFields
 	if err != nil {
@@ -74,7 +78,8 @@ func (s *Set[T]) evictReplacements(ctx context.Context, patch *unstructured.Unst
 			parents.Insert(absent[:len(absent)-1])
 		}
 	}
-	replacements := within(all, parents).Difference(managedFields(live, s.isOurs))
+	rejected := rejectedFields(rejection, patch, live)
+	replacements := within(all, parents.Union(rejected)).Union(rejected).Difference(managedFields(live, s.isOurs))
 	if replacements.Empty() || !s.validAlone(ctx, patch) {
 		return none, rejection
 	}
@@ -93,6 +98,26 @@ func (s *Set[T]) evictReplacements(ctx context.Context, patch *unstructured.Unst
 	}
 	patch.SetResourceVersion(live.GetResourceVersion())
 	return s.send(ctx, patch)
+}
+
+// rejectedFields returns the fields that the API server objects to, and that only the live child has. They may be defaults, which
+// have no manager, such as the rollingUpdate of a Deployment whose strategy becomes Recreate. Fields within lists are not found.
+func rejectedFields(rejection error, patch *unstructured.Unstructured, live informer.Object) *fieldpath.Set {
+	fields := fieldpath.NewSet()
+	status, ok := errors.AsType[*apierrors.StatusError](rejection)
+	if !ok || status.ErrStatus.Details == nil {
+		return fields
+	}
+	content := contentOf(live)
+	for _, cause := range status.ErrStatus.Details.Causes {
+		path := strings.Split(cause.Field, ".")
+		_, isLive, _ := unstructured.NestedFieldNoCopy(content, path...)
+		_, isConfigured, _ := unstructured.NestedFieldNoCopy(patch.Object, path...)
+		if isLive && !isConfigured && len(path) > 2 && path[0] == "spec" {
+			fields.Insert(pathOf(path...))
+		}
+	}
+	return fields
 }
 
 // validAlone reports whether patch is valid without the fields of other writers. The API server validates a create
