@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -49,6 +50,7 @@ func TestSoak(t *testing.T) {
 	t.Parallel()
 	t.Logf("-seed=%d", *seed)
 	f := newFixture(t, sharedCluster(t))
+	f.env = []string{"GODEBUG=memprofilerate=1"} // so that the heap profile has every object
 	replicas := []*soakReplica{{role: "leader"}, {role: "standby"}}
 	for n, r := range replicas {
 		r.proxy, r.random = f.startProxy(f.control.Config()), rand.New(rand.NewPCG(*seed, uint64(n)))
@@ -66,8 +68,9 @@ func TestSoak(t *testing.T) {
 		time.Sleep(soakRest)
 		for _, r := range replicas {
 			r.goroutines = append(r.goroutines, f.readProfile(r.process, "goroutine?debug=1", `goroutine profile: total (\d+)`))
-			heapAfterGC := func() int { return f.readProfile(r.process, "heap?debug=1&gc=1", `# HeapAlloc = (\d+)`) }
-			r.heap = append(r.heap, min(heapAfterGC(), heapAfterGC(), heapAfterGC())) // a sync.Pool survives one collection
+			r.heap = append(r.heap, f.readProfile(r.process, "heap?debug=1&gc=1", `^heap profile: \d+: (\d+)`))
+			profile := fmt.Sprintf("../../bin/soak-%s-%d.heap", r.role, round) // compare two with "go tool pprof -base"
+			f.must(os.WriteFile(profile, []byte(get("http://"+r.debug+"/debug/pprof/heap")), 0o644))
 		}
 	}
 
@@ -77,7 +80,8 @@ func TestSoak(t *testing.T) {
 			t.Errorf("the %s: got %d more goroutines than after the first round, want at most %d", r.role, growth, goroutineNoise)
 		}
 		if growth := r.heap[soakRounds-1] - r.heap[0]; growth > heapNoise {
-			t.Errorf("the %s: got %d more bytes of heap than after the first round, want at most %d", r.role, growth, heapNoise)
+			t.Errorf("the %s: got %d more bytes of heap than after the first round, want at most %d; see bin/soak-*.heap",
+				r.role, growth, heapNoise)
 		}
 	}
 }

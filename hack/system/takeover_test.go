@@ -61,10 +61,10 @@ func BenchmarkTakeover(b *testing.B) {
 	for _, binary := range binaries {
 		b.Run(filepath.Base(binary), func(b *testing.B) {
 			var times []time.Duration
-			leader := startProcess(b, binary, c.ns, control.KubeconfigFile())
+			leader := startProcess(b, binary, c.ns, control.KubeconfigFile(), nil)
 			for b.Loop() {
 				await(b, "the leader to reconcile all WebApps", func() error { return hasReconciledAll(leader) })
-				standby := startProcess(b, binary, c.ns, control.KubeconfigFile())
+				standby := startProcess(b, binary, c.ns, control.KubeconfigFile(), nil)
 				await(b, "the standby", isReady(standby.health))
 				times = append(times, c.takeOver(b, leader))
 				leader = standby
