@@ -1,4 +1,4 @@
-// Command podschema adjusts the schema of spec.template and spec.ports in the generated WebApp CRD, in place. Markers
+// Command podschema adjusts the schema of spec.template, spec.strategy and spec.ports in the generated WebApp CRD, in place. Markers
 // cannot do that, because the types belong to Kubernetes.
 package main
 
@@ -15,6 +15,20 @@ type object = map[string]any
 
 // quantity matches the strings that resource.ParseQuantity accepts, with a bounded exponent.
 const quantity = `^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$`
+
+// maxItems bounds each list of structs in a template. An empty struct takes three bytes of JSON and up to hundreds in memory,
+// so without a bound, a few objects would exhaust the controller's. No real application comes near these.
+func maxItems(list string) int {
+	switch list {
+	case "env":
+		return 10_000
+	case "volumes", "volumeMounts", "items", "ports":
+		return 1000
+	case "containers", "initContainers":
+		return 64
+	}
+	return 256
+}
 
 func main() {
 	if err := run(os.Args[1]); err != nil {
@@ -36,6 +50,12 @@ func run(file string) error {
 		// As a CEL rule, this would exceed the cost limit of Kubernetes 1.33.
 		targetPort := at(spec, "ports", "items", "properties", "targetPort")
 		targetPort["minimum"], targetPort["maximum"] = 1, math.MaxUint16
+
+		strategy := at(spec, "strategy", "properties")
+		at(strategy, "type")["enum"] = []string{"RollingUpdate", "Recreate"}
+		for _, amount := range at(strategy, "rollingUpdate", "properties") { // a number of pods, or a percentage
+			at(amount)["minimum"], at(amount)["maximum"], at(amount)["pattern"] = 0, math.MaxInt32, `^[0-9]{1,9}%$`
+		}
 
 		template := at(spec, "template", "properties")
 		delete(at(template, "spec", "properties"), "ephemeralContainers") // not allowed in a template
@@ -81,7 +101,10 @@ func adjust(schema object) {
 		schema["minimum"], schema["maximum"] = cmp.Or[any](schema["minimum"], math.MinInt32), cmp.Or[any](schema["maximum"], math.MaxInt32)
 	}
 
-	for _, property := range at(schema, "properties") {
+	for name, property := range at(schema, "properties") {
+		if at(property, "items")["type"] == "object" && at(property)["maxItems"] == nil {
+			at(property)["maxItems"] = maxItems(name)
+		}
 		adjust(at(property))
 	}
 	adjust(at(schema, "items"))

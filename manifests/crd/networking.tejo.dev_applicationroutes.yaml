@@ -260,6 +260,7 @@ spec:
                   x-kubernetes-validations:
                   - message: lastTransitionTime must be a valid date-time
                     rule: dyn(self.lastTransitionTime) != null
+                maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
                 - type

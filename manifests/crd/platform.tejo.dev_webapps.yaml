@@ -32,7 +32,7 @@ spec:
     - jsonPath: .status.readyReplicas
       name: Available
       type: integer
-    - jsonPath: .spec.image
+    - jsonPath: .status.image
       name: Image
       type: string
     - jsonPath: .metadata.creationTimestamp
@@ -75,6 +75,9 @@ spec:
               of template: as its image, its port named "http" and its first envFrom entry.
               They never override the template: a contradiction is rejected. Without a
               template, the pod has one container, named "app".
+
+              Unless a container has a readiness probe, the first one gets a TCP probe on the
+              port that the Service's first TCP port targets.
             properties:
               configRef:
                 description: |-
@@ -111,12 +114,20 @@ spec:
                 x-kubernetes-validations:
                 - message: image must not contain white space
                   rule: '!self.matches(''\\s'')'
+              minReadySeconds:
+                description: |-
+                  minReadySeconds is how long a new pod must be ready, without a crash, before it
+                  counts as available, as in a Deployment. It defaults to 0.
+                format: int32
+                maximum: 2147483647
+                minimum: 0
+                type: integer
               port:
                 description: |-
                   port is the TCP port that the first container listens on. Unless ports is
                   set, it is also the port of the Service. It defaults to that container's port
-                  named "http", then to its first TCP port, then to 8080. It has no default if
-                  both template and ports are set.
+                  named "http", then to its first TCP port, then to 8080. A targetPort "http"
+                  that no container declares means this port.
                 format: int32
                 maximum: 65535
                 minimum: 1
@@ -140,6 +151,14 @@ spec:
                       maxLength: 63
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
+                    nodePort:
+                      description: |-
+                        nodePort is the port on each node, if the Service's type is NodePort or
+                        LoadBalancer. As in a Service, one is allocated if it is omitted.
+                      format: int32
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
                     port:
                       description: port is the port that clients connect to.
                       format: int32
@@ -178,6 +197,14 @@ spec:
                 - message: each of several ports needs a unique name
                   rule: size(self) == 1 || self.all(p, has(p.name) && self.exists_one(q,
                     has(q.name) && q.name == p.name))
+              progressDeadlineSeconds:
+                description: |-
+                  progressDeadlineSeconds is how long a rollout may make no progress before it is
+                  reported as failed, as in a Deployment. It defaults to 600.
+                format: int32
+                maximum: 2147483647
+                minimum: 1
+                type: integer
               replicas:
                 description: |-
                   replicas is the number of pods. If it is omitted, the Deployment keeps its
@@ -187,6 +214,100 @@ spec:
                 maximum: 2147483647
                 minimum: 0
                 type: integer
+              service:
+                description: service has further settings of the Service.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: annotations are added to those of the Service.
+                    maxProperties: 128
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'the controller sets the annotations of steadwatch.tejo.dev:
+                        remove them'
+                      rule: self.all(key, !key.startsWith('steadwatch.tejo.dev/'))
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: labels are added to those of the Service.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'the controller sets the label platform.tejo.dev/webapp
+                        and those of steadwatch.tejo.dev: remove them'
+                      rule: self.all(key, key != 'platform.tejo.dev/webapp' && !key.startsWith('steadwatch.tejo.dev/'))
+                  type:
+                    description: type is ClusterIP (the default), NodePort or LoadBalancer,
+                      as in a Service.
+                    enum:
+                    - ClusterIP
+                    - NodePort
+                    - LoadBalancer
+                    type: string
+                type: object
+              strategy:
+                description: strategy says how old pods are replaced by new ones,
+                  as in a Deployment.
+                properties:
+                  rollingUpdate:
+                    description: |-
+                      Rolling update config params. Present only if DeploymentStrategyType =
+                      RollingUpdate.
+                    properties:
+                      maxSurge:
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        description: |-
+                          The maximum number of pods that can be scheduled above the desired number of
+                          pods.
+                          Value can be an absolute number (ex: 5) or a percentage of desired pods (ex: 10%).
+                          This can not be 0 if MaxUnavailable is 0.
+                          Absolute number is calculated from percentage by rounding up.
+                          Defaults to 25%.
+                          Example: when this is set to 30%, the new ReplicaSet can be scaled up immediately when
+                          the rolling update starts, such that the total number of old and new pods do not exceed
+                          130% of desired pods. Once old pods have been killed,
+                          new ReplicaSet can be scaled up further, ensuring that total number of pods running
+                          at any time during the update is at most 130% of desired pods.
+                        maximum: 2147483647
+                        minimum: 0
+                        pattern: ^[0-9]{1,9}%$
+                        x-kubernetes-int-or-string: true
+                      maxUnavailable:
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        description: |-
+                          The maximum number of pods that can be unavailable during the update.
+                          Value can be an absolute number (ex: 5) or a percentage of desired pods (ex: 10%).
+                          Absolute number is calculated from percentage by rounding down.
+                          This can not be 0 if MaxSurge is 0.
+                          Defaults to 25%.
+                          Example: when this is set to 30%, the old ReplicaSet can be scaled down to 70% of desired pods
+                          immediately when the rolling update starts. Once new pods are ready, old ReplicaSet
+                          can be scaled down further, followed by scaling up the new ReplicaSet, ensuring
+                          that the total number of pods available at all times during the update is at
+                          least 70% of desired pods.
+                        maximum: 2147483647
+                        minimum: 0
+                        pattern: ^[0-9]{1,9}%$
+                        x-kubernetes-int-or-string: true
+                    type: object
+                  type:
+                    description: Type of deployment. Can be "Recreate" or "RollingUpdate".
+                      Default is RollingUpdate.
+                    enum:
+                    - RollingUpdate
+                    - Recreate
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .rollingUpdate
+                  message: 'rollingUpdate does not apply to the type Recreate: remove
+                    one of the two'
+                  rule: self.?type.orValue('') != 'Recreate' || !has(self.rollingUpdate)
               template:
                 description: |-
                   template describes the pods, as in a Deployment. For its fields, see
@@ -247,6 +368,7 @@ spec:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                         matchFields:
@@ -265,6 +387,7 @@ spec:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                       type: object
@@ -278,6 +401,7 @@ spec:
                                   - preference
                                   - weight
                                   type: object
+                                maxItems: 256
                                 type: array
                                 x-kubernetes-list-type: atomic
                               requiredDuringSchedulingIgnoredDuringExecution:
@@ -301,6 +425,7 @@ spec:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                         matchFields:
@@ -319,10 +444,12 @@ spec:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                       type: object
                                       x-kubernetes-map-type: atomic
+                                    maxItems: 256
                                     type: array
                                     x-kubernetes-list-type: atomic
                                 required:
@@ -355,6 +482,7 @@ spec:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 256
                                               type: array
                                               x-kubernetes-list-type: atomic
                                             matchLabels:
@@ -391,6 +519,7 @@ spec:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 256
                                               type: array
                                               x-kubernetes-list-type: atomic
                                             matchLabels:
@@ -418,6 +547,7 @@ spec:
                                   - podAffinityTerm
                                   - weight
                                   type: object
+                                maxItems: 256
                                 type: array
                                 x-kubernetes-list-type: atomic
                               requiredDuringSchedulingIgnoredDuringExecution:
@@ -441,6 +571,7 @@ spec:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                         matchLabels:
@@ -477,6 +608,7 @@ spec:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                         matchLabels:
@@ -495,6 +627,7 @@ spec:
                                   required:
                                   - topologyKey
                                   type: object
+                                maxItems: 256
                                 type: array
                                 x-kubernetes-list-type: atomic
                             type: object
@@ -523,6 +656,7 @@ spec:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 256
                                               type: array
                                               x-kubernetes-list-type: atomic
                                             matchLabels:
@@ -559,6 +693,7 @@ spec:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 256
                                               type: array
                                               x-kubernetes-list-type: atomic
                                             matchLabels:
@@ -586,6 +721,7 @@ spec:
                                   - podAffinityTerm
                                   - weight
                                   type: object
+                                maxItems: 256
                                 type: array
                                 x-kubernetes-list-type: atomic
                               requiredDuringSchedulingIgnoredDuringExecution:
@@ -609,6 +745,7 @@ spec:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                         matchLabels:
@@ -645,6 +782,7 @@ spec:
                                             - key
                                             - operator
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                         matchLabels:
@@ -663,6 +801,7 @@ spec:
                                   required:
                                   - topologyKey
                                   type: object
+                                maxItems: 256
                                 type: array
                                 x-kubernetes-list-type: atomic
                             type: object
@@ -772,6 +911,7 @@ spec:
                                 required:
                                 - name
                                 type: object
+                              maxItems: 10000
                               type: array
                               x-kubernetes-list-map-keys:
                               - name
@@ -800,6 +940,7 @@ spec:
                                     type: object
                                     x-kubernetes-map-type: atomic
                                 type: object
+                              maxItems: 256
                               type: array
                               x-kubernetes-list-type: atomic
                             image:
@@ -833,6 +974,7 @@ spec:
                                             - name
                                             - value
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                         path:
@@ -899,6 +1041,7 @@ spec:
                                             - name
                                             - value
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                         path:
@@ -988,6 +1131,7 @@ spec:
                                         - name
                                         - value
                                         type: object
+                                      maxItems: 256
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     path:
@@ -1069,6 +1213,7 @@ spec:
                                 required:
                                 - containerPort
                                 type: object
+                              maxItems: 1000
                               type: array
                               x-kubernetes-list-map-keys:
                               - containerPort
@@ -1119,6 +1264,7 @@ spec:
                                         - name
                                         - value
                                         type: object
+                                      maxItems: 256
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     path:
@@ -1186,6 +1332,7 @@ spec:
                                 - resourceName
                                 - restartPolicy
                                 type: object
+                              maxItems: 256
                               type: array
                               x-kubernetes-list-type: atomic
                             resources:
@@ -1200,6 +1347,7 @@ spec:
                                     required:
                                     - name
                                     type: object
+                                  maxItems: 256
                                   type: array
                                   x-kubernetes-list-map-keys:
                                   - name
@@ -1262,6 +1410,7 @@ spec:
                                 required:
                                 - action
                                 type: object
+                              maxItems: 256
                               type: array
                               x-kubernetes-list-type: atomic
                             securityContext:
@@ -1381,6 +1530,7 @@ spec:
                                         - name
                                         - value
                                         type: object
+                                      maxItems: 256
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     path:
@@ -1458,6 +1608,7 @@ spec:
                                 - devicePath
                                 - name
                                 type: object
+                              maxItems: 256
                               type: array
                               x-kubernetes-list-map-keys:
                               - devicePath
@@ -1488,6 +1639,7 @@ spec:
                                 - mountPath
                                 - name
                                 type: object
+                              maxItems: 1000
                               type: array
                               x-kubernetes-list-map-keys:
                               - mountPath
@@ -1497,6 +1649,7 @@ spec:
                           required:
                           - name
                           type: object
+                        maxItems: 64
                         type: array
                         x-kubernetes-list-map-keys:
                         - name
@@ -1516,6 +1669,7 @@ spec:
                                 value:
                                   type: string
                               type: object
+                            maxItems: 256
                             type: array
                             x-kubernetes-list-type: atomic
                           searches:
@@ -1562,6 +1716,7 @@ spec:
                           required:
                           - ip
                           type: object
+                        maxItems: 256
                         type: array
                         x-kubernetes-list-map-keys:
                         - ip
@@ -1586,6 +1741,7 @@ spec:
                               type: string
                           type: object
                           x-kubernetes-map-type: atomic
+                        maxItems: 256
                         type: array
                         x-kubernetes-list-map-keys:
                         - name
@@ -1693,6 +1849,7 @@ spec:
                                 required:
                                 - name
                                 type: object
+                              maxItems: 10000
                               type: array
                               x-kubernetes-list-map-keys:
                               - name
@@ -1721,6 +1878,7 @@ spec:
                                     type: object
                                     x-kubernetes-map-type: atomic
                                 type: object
+                              maxItems: 256
                               type: array
                               x-kubernetes-list-type: atomic
                             image:
@@ -1754,6 +1912,7 @@ spec:
                                             - name
                                             - value
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                         path:
@@ -1820,6 +1979,7 @@ spec:
                                             - name
                                             - value
                                             type: object
+                                          maxItems: 256
                                           type: array
                                           x-kubernetes-list-type: atomic
                                         path:
@@ -1909,6 +2069,7 @@ spec:
                                         - name
                                         - value
                                         type: object
+                                      maxItems: 256
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     path:
@@ -1990,6 +2151,7 @@ spec:
                                 required:
                                 - containerPort
                                 type: object
+                              maxItems: 1000
                               type: array
                               x-kubernetes-list-map-keys:
                               - containerPort
@@ -2040,6 +2202,7 @@ spec:
                                         - name
                                         - value
                                         type: object
+                                      maxItems: 256
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     path:
@@ -2107,6 +2270,7 @@ spec:
                                 - resourceName
                                 - restartPolicy
                                 type: object
+                              maxItems: 256
                               type: array
                               x-kubernetes-list-type: atomic
                             resources:
@@ -2121,6 +2285,7 @@ spec:
                                     required:
                                     - name
                                     type: object
+                                  maxItems: 256
                                   type: array
                                   x-kubernetes-list-map-keys:
                                   - name
@@ -2183,6 +2348,7 @@ spec:
                                 required:
                                 - action
                                 type: object
+                              maxItems: 256
                               type: array
                               x-kubernetes-list-type: atomic
                             securityContext:
@@ -2302,6 +2468,7 @@ spec:
                                         - name
                                         - value
                                         type: object
+                                      maxItems: 256
                                       type: array
                                       x-kubernetes-list-type: atomic
                                     path:
@@ -2379,6 +2546,7 @@ spec:
                                 - devicePath
                                 - name
                                 type: object
+                              maxItems: 256
                               type: array
                               x-kubernetes-list-map-keys:
                               - devicePath
@@ -2409,6 +2577,7 @@ spec:
                                 - mountPath
                                 - name
                                 type: object
+                              maxItems: 1000
                               type: array
                               x-kubernetes-list-map-keys:
                               - mountPath
@@ -2418,6 +2587,7 @@ spec:
                           required:
                           - name
                           type: object
+                        maxItems: 64
                         type: array
                         x-kubernetes-list-map-keys:
                         - name
@@ -2469,6 +2639,7 @@ spec:
                           required:
                           - conditionType
                           type: object
+                        maxItems: 256
                         type: array
                         x-kubernetes-list-type: atomic
                       resourceClaims:
@@ -2483,6 +2654,7 @@ spec:
                           required:
                           - name
                           type: object
+                        maxItems: 256
                         type: array
                         x-kubernetes-list-map-keys:
                         - name
@@ -2499,6 +2671,7 @@ spec:
                               required:
                               - name
                               type: object
+                            maxItems: 256
                             type: array
                             x-kubernetes-list-map-keys:
                             - name
@@ -2550,6 +2723,7 @@ spec:
                           required:
                           - name
                           type: object
+                        maxItems: 256
                         type: array
                         x-kubernetes-list-map-keys:
                         - name
@@ -2624,6 +2798,7 @@ spec:
                               - name
                               - value
                               type: object
+                            maxItems: 256
                             type: array
                             x-kubernetes-list-type: atomic
                           windowsOptions:
@@ -2666,6 +2841,7 @@ spec:
                             value:
                               type: string
                           type: object
+                        maxItems: 256
                         type: array
                         x-kubernetes-list-type: atomic
                       topologySpreadConstraints:
@@ -2689,6 +2865,7 @@ spec:
                                     - key
                                     - operator
                                     type: object
+                                  maxItems: 256
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 matchLabels:
@@ -2725,6 +2902,7 @@ spec:
                           - topologyKey
                           - whenUnsatisfiable
                           type: object
+                        maxItems: 256
                         type: array
                         x-kubernetes-list-map-keys:
                         - topologyKey
@@ -2853,6 +3031,7 @@ spec:
                                     - key
                                     - path
                                     type: object
+                                  maxItems: 1000
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 name:
@@ -2944,6 +3123,7 @@ spec:
                                     required:
                                     - path
                                     type: object
+                                  maxItems: 1000
                                   type: array
                                   x-kubernetes-list-type: atomic
                               type: object
@@ -3081,6 +3261,7 @@ spec:
                                                 - key
                                                 - operator
                                                 type: object
+                                              maxItems: 256
                                               type: array
                                               x-kubernetes-list-type: atomic
                                             matchLabels:
@@ -3325,6 +3506,7 @@ spec:
                                                   - key
                                                   - operator
                                                   type: object
+                                                maxItems: 256
                                                 type: array
                                                 x-kubernetes-list-type: atomic
                                               matchLabels:
@@ -3368,6 +3550,7 @@ spec:
                                               - key
                                               - path
                                               type: object
+                                            maxItems: 1000
                                             type: array
                                             x-kubernetes-list-type: atomic
                                           name:
@@ -3429,6 +3612,7 @@ spec:
                                               required:
                                               - path
                                               type: object
+                                            maxItems: 1000
                                             type: array
                                             x-kubernetes-list-type: atomic
                                         type: object
@@ -3481,6 +3665,7 @@ spec:
                                               - key
                                               - path
                                               type: object
+                                            maxItems: 1000
                                             type: array
                                             x-kubernetes-list-type: atomic
                                           name:
@@ -3506,6 +3691,7 @@ spec:
                                         - path
                                         type: object
                                     type: object
+                                  maxItems: 256
                                   type: array
                                   x-kubernetes-list-type: atomic
                               type: object
@@ -3623,6 +3809,7 @@ spec:
                                     - key
                                     - path
                                     type: object
+                                  maxItems: 1000
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 optional:
@@ -3664,6 +3851,7 @@ spec:
                           required:
                           - name
                           type: object
+                        maxItems: 1000
                         type: array
                         x-kubernetes-list-map-keys:
                         - name
@@ -3690,6 +3878,15 @@ spec:
               rule: '!has(self.port) || !self.?template.?spec.?containers[?0].?ports.hasValue()
                 || self.template.spec.containers[0].ports.all(p, !has(p.name) || p.name
                 != ''http'' || p.containerPort == self.port)'
+            - fieldPath: .ports
+              message: 'nodePort needs spec.service.type NodePort or LoadBalancer:
+                set that, or remove nodePort'
+              rule: self.?service.?type.orValue('ClusterIP') != 'ClusterIP' || !has(self.ports)
+                || self.ports.all(p, !has(p.nodePort))
+            - fieldPath: .progressDeadlineSeconds
+              message: progressDeadlineSeconds, which defaults to 600, must be greater
+                than minReadySeconds
+              rule: self.?progressDeadlineSeconds.orValue(600) > self.?minReadySeconds.orValue(0)
           status:
             default:
               observedGeneration: -1
@@ -3758,10 +3955,16 @@ spec:
                   x-kubernetes-validations:
                   - message: lastTransitionTime must be a valid date-time
                     rule: dyn(self.lastTransitionTime) != null
+                maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              image:
+                description: |-
+                  image is the image of the first container, whether spec.image or the template
+                  names it. While Ready is False, pods may still run an earlier one.
+                type: string
               observedGeneration:
                 description: |-
                   observedGeneration is the metadata.generation that the rest of the status

@@ -81,7 +81,7 @@ spec:
       - name: tmp
         emptyDir: {}
 ---
-# The short form, plus only what the namespace requires.
+# The short form, plus only what the namespace requires. It keeps the default port, 8080, and the TCP readiness probe on that.
 apiVersion: platform.tejo.dev/v1alpha1
 kind: WebApp
 metadata: {name: help-center, namespace: prod}

@@ -5,6 +5,6 @@ metadata:
   name: payments
   namespace: prod
 spec:
-  image: nginxinc/nginx-unprivileged:stable # listens on 8080, the default of spec.port
+  image: nginxinc/nginx-unprivileged:stable # listens on 8080, the default of spec.port; a pod is ready once it does
   replicas: 3 # leave this out where an autoscaler decides
   configRef: payments-config

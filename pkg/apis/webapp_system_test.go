@@ -27,6 +27,37 @@ func TestWebAppCRDFitsClientSideApply(t *testing.T) {
 	}
 }
 
+func TestEveryListOfStructsIsBounded(t *testing.T) {
+	var check func(path string, schema map[string]any)
+	check = func(path string, schema map[string]any) {
+		if items, ok := schema["items"].(map[string]any); ok && items["type"] == "object" && schema["maxItems"] == nil {
+			t.Errorf("%s has no maxItems", path)
+		}
+		for name, value := range schema {
+			switch value := value.(type) {
+			case map[string]any:
+				check(path+"."+name, value)
+			case []any:
+				for _, item := range value {
+					inner, _ := item.(map[string]any)
+					check(path+"."+name, inner)
+				}
+			}
+		}
+	}
+	for _, file := range []string{"platform.tejo.dev_webapps.yaml", "networking.tejo.dev_applicationroutes.yaml"} {
+		manifest, err := os.ReadFile("../../manifests/crd/" + file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var crd map[string]any
+		if err := yaml.Unmarshal(manifest, &crd); err != nil {
+			t.Fatal(err)
+		}
+		check(file, crd)
+	}
+}
+
 func TestWebAppTemplateSchema(t *testing.T) {
 	control := withCRDs(t)
 	namespace := control.Namespace(t)
@@ -36,6 +67,9 @@ func TestWebAppTemplateSchema(t *testing.T) {
 	}
 	podLabels := func(labels string) string { return `template: {metadata: {labels: {` + labels + `}}}` }
 	cpu := func(value string) string { return container(`resources: {limits: {cpu: ` + value + `}}`) }
+	tolerations := func(n int) string {
+		return `image: a, template: {spec: {containers: [], tolerations: [` + strings.Repeat("{},", n) + `]}}`
+	}
 	const (
 		httpPort = `ports: [{name: http, containerPort: 80}]`
 		admitted = ""
@@ -67,6 +101,21 @@ func TestWebAppTemplateSchema(t *testing.T) {
 		"quantity as a map":             {cpu(`{a: b}`), "limits.cpu"},
 		"quantity as an empty list":     {cpu(`[]`), "limits.cpu"},
 		"quantity as a list":            {cpu(`[1]`), "limits.cpu"},
+
+		"many tolerations":             {tolerations(256), admitted},
+		"too many tolerations":         {tolerations(257), "spec.template.spec.tolerations: Too many"},
+		"nodePort":                     {`image: a, service: {type: NodePort}, ports: [{port: 80, nodePort: 30080}]`, admitted},
+		"nodePort without a type":      {`image: a, ports: [{port: 80, nodePort: 30080}]`, "nodePort needs spec.service.type"},
+		"ExternalName":                 {`image: a, service: {type: ExternalName}`, "spec.service.type: Unsupported value"},
+		"externalIPs":                  {`image: a, service: {externalIPs: [1.2.3.4]}`, `unknown field "spec.service.externalIPs"`},
+		"label of the selector":        {`image: a, service: {labels: {platform.tejo.dev/webapp: b}}`, "spec.service.labels"},
+		"label of a shard":             {`image: a, service: {labels: {steadwatch.tejo.dev/shard: b}}`, "spec.service.labels"},
+		"annotation of the controller": {`image: a, service: {annotations: {steadwatch.tejo.dev/a: b}}`, "spec.service.annotations"},
+		"rolling update":               {`image: a, strategy: {rollingUpdate: {maxSurge: 50%, maxUnavailable: 0}}`, admitted},
+		"surge in words":               {`image: a, strategy: {rollingUpdate: {maxSurge: half}}`, "spec.strategy.rollingUpdate.maxSurge"},
+		"unknown strategy":             {`image: a, strategy: {type: Canary}`, "spec.strategy.type: Unsupported value"},
+		"Recreate with a surge":        {`image: a, strategy: {type: Recreate, rollingUpdate: {maxSurge: 1}}`, "remove one of the two"},
+		"ready after the deadline":     {`image: a, minReadySeconds: 600`, "must be greater than minReadySeconds"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			body := "apiVersion: platform.tejo.dev/v1alpha1\nkind: WebApp\nmetadata: {name: web}\nspec: {" + test.spec + "}"
@@ -75,6 +124,7 @@ func TestWebAppTemplateSchema(t *testing.T) {
 				Namespace(namespace).
 				Resource("webapps").
 				Param("dryRun", "All").
+				Param("fieldValidation", "Strict"). // as kubectl does
 				SetHeader("Content-Type", "application/yaml").
 				Body([]byte(body)).
 				Do(t.Context()).

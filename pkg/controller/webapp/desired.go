@@ -7,10 +7,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	appsv1ac "k8s.io/client-go/applyconfigurations/apps/v1"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 	metav1ac "k8s.io/client-go/applyconfigurations/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 )
@@ -20,9 +20,6 @@ const (
 	webAppLabel = "platform.tejo.dev/webapp"
 	// configHashAnnotation, on the pod template, lists name/hash of each ConfigMap, so that a change rolls the pods.
 	configHashAnnotation = "platform.tejo.dev/config-hash"
-
-	portName    = "http"
-	defaultPort = 8080
 )
 
 func selector(name string) labels.Set { return labels.Set{webAppLabel: name} }
@@ -43,10 +40,13 @@ func desiredDeployment(app *v1alpha1.WebApp, configHash string) *appsv1ac.Deploy
 	spec := appsv1ac.DeploymentSpec().WithTemplate(template).
 		WithSelector(metav1ac.LabelSelector().WithMatchLabels(selector(app.Name)))
 	spec.Replicas = app.Spec.Replicas
+	spec.MinReadySeconds = app.Spec.MinReadySeconds
+	spec.ProgressDeadlineSeconds = app.Spec.ProgressDeadlineSeconds
+	convert(app.Spec.Strategy, &spec.Strategy)
 	return appsv1ac.Deployment(app.Name, app.Namespace).WithLabels(commonLabels(app.Name)).WithSpec(spec)
 }
 
-// desiredPod adds image, port and configRef to the first container of the template.
+// desiredPod adds image, port, configRef and the default readiness probe to the first container of the template.
 func desiredPod(spec v1alpha1.WebAppSpec) *corev1ac.PodSpecApplyConfiguration {
 	pod := corev1ac.PodSpec()
 	if spec.Template != nil {
@@ -69,8 +69,7 @@ func desiredPod(spec v1alpha1.WebAppSpec) *corev1ac.PodSpecApplyConfiguration {
 	if spec.Image != "" {
 		first.WithImage(spec.Image)
 	}
-	needsPort := spec.Port != 0 || spec.Template == nil || len(spec.Ports) == 0
-	if port, declared := mainPort(spec); needsPort && !declared {
+	if port, declared := mainPort(spec); needsMainPort(spec) && !declared {
 		first.WithPorts(corev1ac.ContainerPort().WithName(port.Name).WithContainerPort(port.ContainerPort).
 			WithProtocol(corev1.ProtocolTCP))
 	}
@@ -78,42 +77,50 @@ func desiredPod(spec v1alpha1.WebAppSpec) *corev1ac.PodSpecApplyConfiguration {
 		source := corev1ac.EnvFromSource().WithConfigMapRef(corev1ac.ConfigMapEnvSource().WithName(spec.ConfigRef))
 		first.EnvFrom = slices.Insert(first.EnvFrom, 0, *source)
 	}
+	if port, found := probedPort(spec); found && !hasReadinessProbe(spec) {
+		first.WithReadinessProbe(corev1ac.Probe().WithTCPSocket(corev1ac.TCPSocketAction().WithPort(port)))
+	}
 	return pod
 }
 
-// mainPort returns the container port that spec.port stands for, and whether the template declares it.
-func mainPort(spec v1alpha1.WebAppSpec) (main corev1.ContainerPort, declared bool) {
-	main = corev1.ContainerPort{Name: portName, ContainerPort: cmp.Or(spec.Port, defaultPort)}
-	if spec.Template == nil || len(spec.Template.Spec.Containers) == 0 {
-		return main, false
+// image returns the image of the first container.
+func image(spec v1alpha1.WebAppSpec) string {
+	if spec.Image == "" && spec.Template != nil && len(spec.Template.Spec.Containers) > 0 {
+		return spec.Template.Spec.Containers[0].Image
 	}
-	for _, port := range spec.Template.Spec.Containers[0].Ports {
-		matches := port.Protocol == corev1.ProtocolTCP && (spec.Port == 0 || spec.Port == port.ContainerPort)
-		if matches && (!declared || port.Name == portName) {
-			main, declared = port, true
+	return spec.Image
+}
+
+// runningContainers returns the containers of the template that run for as long as the pod does, which includes sidecars.
+func runningContainers(spec v1alpha1.WebAppSpec) []corev1.Container {
+	if spec.Template == nil {
+		return nil
+	}
+	containers := slices.Clone(spec.Template.Spec.Containers)
+	for _, c := range spec.Template.Spec.InitContainers {
+		if ptr.Deref(c.RestartPolicy, "") == corev1.ContainerRestartPolicyAlways {
+			containers = append(containers, c)
 		}
 	}
-	return main, declared
+	return containers
+}
+
+func hasReadinessProbe(spec v1alpha1.WebAppSpec) bool {
+	return slices.ContainsFunc(runningContainers(spec), func(c corev1.Container) bool { return c.ReadinessProbe != nil })
 }
 
 // desiredService returns the fields of the Service that a WebApp manages.
 func desiredService(app *v1alpha1.WebApp) *corev1ac.ServiceApplyConfiguration {
 	spec := corev1ac.ServiceSpec().WithSelector(selector(app.Name))
-	if len(app.Spec.Ports) > 0 {
-		convert(app.Spec.Ports, &spec.Ports)
-	} else {
-		port, _ := mainPort(app.Spec)
-		spec.WithPorts(corev1ac.ServicePort().WithName(portName).WithPort(port.ContainerPort).WithProtocol(corev1.ProtocolTCP))
-		if port.Name != "" { // a name reaches both old and new pods while the number changes
-			spec.Ports[0].WithTargetPort(intstr.FromString(port.Name))
+	convert(servicePorts(app.Spec), &spec.Ports)
+	service := corev1ac.Service(app.Name, app.Namespace).WithLabels(commonLabels(app.Name)).WithSpec(spec)
+	if s := app.Spec.Service; s != nil {
+		service.WithLabels(s.Labels).WithAnnotations(s.Annotations)
+		if s.Type != "" {
+			spec.WithType(s.Type)
 		}
 	}
-	for i, port := range spec.Ports {
-		if port.TargetPort == nil { // set the default, so that a change to it is reverted
-			spec.Ports[i].WithTargetPort(intstr.FromInt32(*port.Port))
-		}
-	}
-	return corev1ac.Service(app.Name, app.Namespace).WithLabels(commonLabels(app.Name)).WithSpec(spec)
+	return service
 }
 
 // convert copies an API type to its apply configuration. It cannot fail, because both have the same JSON form.

@@ -14,11 +14,15 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-func TestContainerAndServicePortsFollowTheSpec(t *testing.T) {
+func TestPortsAndTheReadinessProbeFollowTheSpec(t *testing.T) {
 	template := func(ports ...string) string {
 		return `template: {spec: {containers: [{name: a, ports: [` + strings.Join(ports, ", ") + `]}]}}`
 	}
+	sidecar := func(fields string) string {
+		return `template: {spec: {initContainers: [{restartPolicy: Always, ` + fields + `}]}}`
+	}
 	const (
+		toHTTP  = `ports: [{port: 80, targetPort: http}], `
 		admin   = `{name: admin, containerPort: 9000, protocol: TCP}`
 		http    = `{name: http, containerPort: 3000, protocol: TCP}`
 		unnamed = `{containerPort: 5, protocol: TCP}`
@@ -28,18 +32,31 @@ func TestContainerAndServicePortsFollowTheSpec(t *testing.T) {
 		spec          string
 		wantContainer []int32
 		wantService   string // port->targetPort
+		wantProbe     string // its port
 	}{
-		"default":                  {``, []int32{8080}, "8080->http"},
-		"port":                     {`port: 81`, []int32{81}, "81->http"},
-		"another Service port":     {`ports: [{port: 80, targetPort: http}]`, []int32{8080}, "80->http"},
-		"template without ports":   {template(), []int32{8080}, "8080->http"},
-		"first port":               {template(admin), []int32{9000}, "9000->admin"},
-		"http is preferred":        {template(admin, http), []int32{9000, 3000}, "3000->http"},
-		"unnamed port":             {template(unnamed), []int32{5}, "5->5"},
-		"UDP is not exposed":       {template(udp, admin), []int32{5, 9000}, "9000->admin"},
-		"port is added":            {`port: 81, ` + template(admin), []int32{9000, 81}, "81->http"},
-		"port is already declared": {`port: 9000, ` + template(admin), []int32{9000}, "9000->admin"},
-		"template and ports":       {`ports: [{port: 80}], ` + template(), nil, "80->80"},
+		"default":                  {``, []int32{8080}, "8080->http", "8080"},
+		"port":                     {`port: 81`, []int32{81}, "81->http", "81"},
+		"another Service port":     {`ports: [{port: 80, targetPort: http}]`, []int32{8080}, "80->http", "8080"},
+		"template without ports":   {template(), []int32{8080}, "8080->http", "8080"},
+		"first port":               {template(admin), []int32{9000}, "9000->admin", "9000"},
+		"http is preferred":        {template(admin, http), []int32{9000, 3000}, "3000->http", "3000"},
+		"unnamed port":             {template(unnamed), []int32{5}, "5->5", "5"},
+		"UDP is not exposed":       {template(udp, admin), []int32{5, 9000}, "9000->admin", "9000"},
+		"port is added":            {`port: 81, ` + template(admin), []int32{9000, 81}, "81->http", "81"},
+		"port is already declared": {`port: 9000, ` + template(admin), []int32{9000}, "9000->admin", "9000"},
+		"template and ports":       {`ports: [{port: 80}], ` + template(), nil, "80->80", "80"},
+
+		"image and ports":                 {`ports: [{port: 80}]`, []int32{8080}, "80->80", "80"},
+		"http and a template without it":  {toHTTP + template(), []int32{8080}, "80->http", "8080"},
+		"http and a template with it":     {toHTTP + template(admin, http), []int32{9000, 3000}, "80->http", "3000"},
+		"http and an unnamed port":        {toHTTP + template(unnamed), []int32{5}, "80->5", "5"},
+		"http and a port of another name": {toHTTP + template(admin), []int32{9000}, "80->9000", "9000"},
+		"http is in a sidecar":            {toHTTP + sidecar(`ports: [`+http+`]`), nil, "80->http", "3000"},
+		"a name that nobody declares":     {`ports: [{port: 80, targetPort: web}]`, []int32{8080}, "80->web", "web"},
+		"UDP comes first":                 {`ports: [{port: 53, protocol: UDP}, {port: 81}]`, []int32{8080}, "53->53 81->81", "81"},
+		"only UDP":                        {`ports: [{port: 53, protocol: UDP}]`, []int32{8080}, "53->53", ""},
+		"a sidecar has a probe":           {sidecar(`readinessProbe: {exec: {}}`), []int32{8080}, "8080->http", ""},
+		"a second container has a probe":  {`template: {spec: {containers: [{}, {readinessProbe: {exec: {}}}]}}`, []int32{8080}, "8080->http", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			app := newApp("{" + test.spec + "}")
@@ -56,8 +73,16 @@ func TestContainerAndServicePortsFollowTheSpec(t *testing.T) {
 			for _, port := range desiredService(app).Spec.Ports {
 				servicePorts = append(servicePorts, fmt.Sprint(*port.Port, "->", port.TargetPort))
 			}
-			if diff := cmp.Diff([]string{test.wantService}, servicePorts); diff != "" {
+			if diff := cmp.Diff(strings.Fields(test.wantService), servicePorts); diff != "" {
 				t.Errorf("ports of the Service (-want +got):\n%s", diff)
+			}
+
+			var probed string
+			if probe := desiredPod(app.Spec).Containers[0].ReadinessProbe; probe != nil {
+				probed = probe.TCPSocket.Port.String()
+			}
+			if probed != test.wantProbe {
+				t.Errorf("got a readiness probe on the port %q, want %q", probed, test.wantProbe)
 			}
 		})
 	}

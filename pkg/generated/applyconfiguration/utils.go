@@ -33,6 +33,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &networkingv1alpha1.GatewayReferenceApplyConfiguration{}
 
 		// Group=platform.tejo.dev, Version=v1alpha1
+	case platformv1alpha1.SchemeGroupVersion.WithKind("Service"):
+		return &applyconfigurationplatformv1alpha1.ServiceApplyConfiguration{}
 	case platformv1alpha1.SchemeGroupVersion.WithKind("ServicePort"):
 		return &applyconfigurationplatformv1alpha1.ServicePortApplyConfiguration{}
 	case platformv1alpha1.SchemeGroupVersion.WithKind("WebApp"):

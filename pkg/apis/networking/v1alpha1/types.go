@@ -150,6 +150,7 @@ type ApplicationRouteStatus struct {
 	// +optional
 	// +listType=map
 	// +listMapKey=type
+	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:XValidation:rule="dyn(self.lastTransitionTime) != null",message="lastTransitionTime must be a valid date-time"
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }

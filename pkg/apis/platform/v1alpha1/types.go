@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -24,7 +25,7 @@ const Finalizer = "platform.tejo.dev/drain"
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
 // +kubebuilder:printcolumn:name="Replicas",type=integer,JSONPath=`.status.replicas`
 // +kubebuilder:printcolumn:name="Available",type=integer,JSONPath=`.status.readyReplicas`
-// +kubebuilder:printcolumn:name="Image",type=string,JSONPath=`.spec.image`
+// +kubebuilder:printcolumn:name="Image",type=string,JSONPath=`.status.image`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Message",type=string,priority=1,JSONPath=`.status.conditions[?(@.type=="Ready")].message`
 // +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",message="metadata.name becomes the name of a Service: at most 63 lower-case letters, digits and '-', starting with a letter and not ending with '-'"
@@ -48,9 +49,14 @@ type WebApp struct {
 // They never override the template: a contradiction is rejected. Without a
 // template, the pod has one container, named "app".
 //
+// Unless a container has a readiness probe, the first one gets a TCP probe on the
+// port that the Service's first TCP port targets.
+//
 // +kubebuilder:validation:XValidation:rule="has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(\"\") != \"\"",fieldPath=".image",reason="FieldValueRequired",message="set spec.image or spec.template.spec.containers[0].image"
 // +kubebuilder:validation:XValidation:rule="!has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(self.image) == self.image",fieldPath=".image",message="contradicts spec.template.spec.containers[0].image: remove one of the two"
 // +kubebuilder:validation:XValidation:rule="!has(self.port) || !self.?template.?spec.?containers[?0].?ports.hasValue() || self.template.spec.containers[0].ports.all(p, !has(p.name) || p.name != 'http' || p.containerPort == self.port)",fieldPath=".port",message="contradicts the port named http in spec.template.spec.containers[0].ports: remove one of the two"
+// +kubebuilder:validation:XValidation:rule="self.?service.?type.orValue('ClusterIP') != 'ClusterIP' || !has(self.ports) || self.ports.all(p, !has(p.nodePort))",fieldPath=".ports",message="nodePort needs spec.service.type NodePort or LoadBalancer: set that, or remove nodePort"
+// +kubebuilder:validation:XValidation:rule="self.?progressDeadlineSeconds.orValue(600) > self.?minReadySeconds.orValue(0)",fieldPath=".progressDeadlineSeconds",message="progressDeadlineSeconds, which defaults to 600, must be greater than minReadySeconds"
 type WebAppSpec struct {
 	// image is the image of the first container, by tag or by digest. It is
 	// required unless the template sets it.
@@ -82,8 +88,8 @@ type WebAppSpec struct {
 
 	// port is the TCP port that the first container listens on. Unless ports is
 	// set, it is also the port of the Service. It defaults to that container's port
-	// named "http", then to its first TCP port, then to 8080. It has no default if
-	// both template and ports are set.
+	// named "http", then to its first TCP port, then to 8080. A targetPort "http"
+	// that no container declares means this port.
 	//
 	// +optional
 	// +kubebuilder:validation:Minimum=1
@@ -100,6 +106,33 @@ type WebAppSpec struct {
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:XValidation:rule="size(self) == 1 || self.all(p, has(p.name) && self.exists_one(q, has(q.name) && q.name == p.name))",message="each of several ports needs a unique name"
 	Ports []ServicePort `json:"ports,omitempty"`
+
+	// service has further settings of the Service.
+	//
+	// +optional
+	Service *Service `json:"service,omitempty"`
+
+	// strategy says how old pods are replaced by new ones, as in a Deployment.
+	//
+	// +optional
+	// +kubebuilder:validation:XValidation:rule="self.?type.orValue('') != 'Recreate' || !has(self.rollingUpdate)",fieldPath=".rollingUpdate",message="rollingUpdate does not apply to the type Recreate: remove one of the two"
+	Strategy *appsv1.DeploymentStrategy `json:"strategy,omitempty"`
+
+	// minReadySeconds is how long a new pod must be ready, without a crash, before it
+	// counts as available, as in a Deployment. It defaults to 0.
+	//
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
+	MinReadySeconds *int32 `json:"minReadySeconds,omitempty"`
+
+	// progressDeadlineSeconds is how long a rollout may make no progress before it is
+	// reported as failed, as in a Deployment. It defaults to 600.
+	//
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=2147483647
+	ProgressDeadlineSeconds *int32 `json:"progressDeadlineSeconds,omitempty"`
 
 	// template describes the pods, as in a Deployment. For its fields, see
 	// "kubectl explain deployment.spec.template". Of its metadata, only labels and
@@ -126,6 +159,29 @@ type WebAppSpec struct {
 	DrainTimeout *metav1.Duration `json:"drainTimeout,omitempty"`
 }
 
+// Service has the settings of a WebApp's Service, other than its ports.
+type Service struct {
+	// type is ClusterIP (the default), NodePort or LoadBalancer, as in a Service.
+	//
+	// +optional
+	// +kubebuilder:validation:Enum=ClusterIP;NodePort;LoadBalancer
+	Type corev1.ServiceType `json:"type,omitempty"`
+
+	// labels are added to those of the Service.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	// +kubebuilder:validation:XValidation:rule="self.all(key, key != 'platform.tejo.dev/webapp' && !key.startsWith('steadwatch.tejo.dev/'))",message="the controller sets the label platform.tejo.dev/webapp and those of steadwatch.tejo.dev: remove them"
+	Labels map[string]string `json:"labels,omitempty"`
+
+	// annotations are added to those of the Service.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxProperties=128
+	// +kubebuilder:validation:XValidation:rule="self.all(key, !key.startsWith('steadwatch.tejo.dev/'))",message="the controller sets the annotations of steadwatch.tejo.dev: remove them"
+	Annotations map[string]string `json:"annotations,omitempty"`
+}
+
 // ServicePort is one port of a WebApp's Service.
 type ServicePort struct {
 	// name is a DNS label. It is required if there are several ports.
@@ -149,6 +205,14 @@ type ServicePort struct {
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:MaxLength=15
 	TargetPort *intstr.IntOrString `json:"targetPort,omitempty"`
+
+	// nodePort is the port on each node, if the Service's type is NodePort or
+	// LoadBalancer. As in a Service, one is allocated if it is omitted.
+	//
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	NodePort int32 `json:"nodePort,omitempty"`
 
 	// protocol is TCP (the default), UDP or SCTP.
 	//
@@ -196,6 +260,12 @@ type WebAppStatus struct {
 	// +kubebuilder:validation:Maximum=2147483647
 	UpdatedReplicas int32 `json:"updatedReplicas,omitempty"`
 
+	// image is the image of the first container, whether spec.image or the template
+	// names it. While Ready is False, pods may still run an earlier one.
+	//
+	// +optional
+	Image string `json:"image,omitempty"`
+
 	// selector matches the pods, in the form that the scale subresource needs.
 	//
 	// +optional
@@ -209,6 +279,7 @@ type WebAppStatus struct {
 	// +optional
 	// +listType=map
 	// +listMapKey=type
+	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:XValidation:rule="dyn(self.lastTransitionTime) != null",message="lastTransitionTime must be a valid date-time"
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }

@@ -22,6 +22,9 @@ type ServicePortApplyConfiguration struct {
 	// targetPort is the number or the name of a port of the pod. As in a Service,
 	// it defaults to the number that clients connect to.
 	TargetPort *intstr.IntOrString `json:"targetPort,omitempty"`
+	// nodePort is the port on each node, if the Service's type is NodePort or
+	// LoadBalancer. As in a Service, one is allocated if it is omitted.
+	NodePort *int32 `json:"nodePort,omitempty"`
 	// protocol is TCP (the default), UDP or SCTP.
 	Protocol *v1.Protocol `json:"protocol,omitempty"`
 	// appProtocol tells gateways and meshes the application protocol, for example
@@ -56,6 +59,14 @@ func (b *ServicePortApplyConfiguration) WithPort(value int32) *ServicePortApplyC
 // If called multiple times, the TargetPort field is set to the value of the last call.
 func (b *ServicePortApplyConfiguration) WithTargetPort(value intstr.IntOrString) *ServicePortApplyConfiguration {
 	b.TargetPort = &value
+	return b
+}
+
+// WithNodePort sets the NodePort field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the NodePort field is set to the value of the last call.
+func (b *ServicePortApplyConfiguration) WithNodePort(value int32) *ServicePortApplyConfiguration {
+	b.NodePort = &value
 	return b
 }
 

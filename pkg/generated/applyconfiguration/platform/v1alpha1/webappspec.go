@@ -6,7 +6,8 @@
 package v1alpha1
 
 import (
-	v1 "k8s.io/api/core/v1"
+	v1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -19,6 +20,9 @@ import (
 // of template: as its image, its port named "http" and its first envFrom entry.
 // They never override the template: a contradiction is rejected. Without a
 // template, the pod has one container, named "app".
+//
+// Unless a container has a readiness probe, the first one gets a TCP probe on the
+// port that the Service's first TCP port targets.
 type WebAppSpecApplyConfiguration struct {
 	// image is the image of the first container, by tag or by digest. It is
 	// required unless the template sets it.
@@ -34,12 +38,22 @@ type WebAppSpecApplyConfiguration struct {
 	ConfigRef *string `json:"configRef,omitempty"`
 	// port is the TCP port that the first container listens on. Unless ports is
 	// set, it is also the port of the Service. It defaults to that container's port
-	// named "http", then to its first TCP port, then to 8080. It has no default if
-	// both template and ports are set.
+	// named "http", then to its first TCP port, then to 8080. A targetPort "http"
+	// that no container declares means this port.
 	Port *int32 `json:"port,omitempty"`
 	// ports are the ports of the Service. By default it has one, named "http",
 	// which exposes port.
 	Ports []ServicePortApplyConfiguration `json:"ports,omitempty"`
+	// service has further settings of the Service.
+	Service *ServiceApplyConfiguration `json:"service,omitempty"`
+	// strategy says how old pods are replaced by new ones, as in a Deployment.
+	Strategy *v1.DeploymentStrategy `json:"strategy,omitempty"`
+	// minReadySeconds is how long a new pod must be ready, without a crash, before it
+	// counts as available, as in a Deployment. It defaults to 0.
+	MinReadySeconds *int32 `json:"minReadySeconds,omitempty"`
+	// progressDeadlineSeconds is how long a rollout may make no progress before it is
+	// reported as failed, as in a Deployment. It defaults to 600.
+	ProgressDeadlineSeconds *int32 `json:"progressDeadlineSeconds,omitempty"`
 	// template describes the pods, as in a Deployment. For its fields, see
 	// "kubectl explain deployment.spec.template". Of its metadata, only labels and
 	// annotations are used.
@@ -48,7 +62,7 @@ type WebAppSpecApplyConfiguration struct {
 	// optional one may be missing. Secrets are not read, so a change to one does not
 	// roll the pods. If the API server rejects the resulting Deployment, the status
 	// says why and the running Deployment stays as it is.
-	Template *v1.PodTemplateSpec `json:"template,omitempty"`
+	Template *corev1.PodTemplateSpec `json:"template,omitempty"`
 	// drainTimeout bounds how long a deletion waits for the pods to terminate, from
 	// 0s (do not wait) to 24h. After that the WebApp is deleted, drained or not. It
 	// does not extend the pods' terminationGracePeriodSeconds.
@@ -106,10 +120,42 @@ func (b *WebAppSpecApplyConfiguration) WithPorts(values ...*ServicePortApplyConf
 	return b
 }
 
+// WithService sets the Service field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Service field is set to the value of the last call.
+func (b *WebAppSpecApplyConfiguration) WithService(value *ServiceApplyConfiguration) *WebAppSpecApplyConfiguration {
+	b.Service = value
+	return b
+}
+
+// WithStrategy sets the Strategy field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Strategy field is set to the value of the last call.
+func (b *WebAppSpecApplyConfiguration) WithStrategy(value v1.DeploymentStrategy) *WebAppSpecApplyConfiguration {
+	b.Strategy = &value
+	return b
+}
+
+// WithMinReadySeconds sets the MinReadySeconds field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the MinReadySeconds field is set to the value of the last call.
+func (b *WebAppSpecApplyConfiguration) WithMinReadySeconds(value int32) *WebAppSpecApplyConfiguration {
+	b.MinReadySeconds = &value
+	return b
+}
+
+// WithProgressDeadlineSeconds sets the ProgressDeadlineSeconds field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ProgressDeadlineSeconds field is set to the value of the last call.
+func (b *WebAppSpecApplyConfiguration) WithProgressDeadlineSeconds(value int32) *WebAppSpecApplyConfiguration {
+	b.ProgressDeadlineSeconds = &value
+	return b
+}
+
 // WithTemplate sets the Template field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the Template field is set to the value of the last call.
-func (b *WebAppSpecApplyConfiguration) WithTemplate(value v1.PodTemplateSpec) *WebAppSpecApplyConfiguration {
+func (b *WebAppSpecApplyConfiguration) WithTemplate(value corev1.PodTemplateSpec) *WebAppSpecApplyConfiguration {
 	b.Template = &value
 	return b
 }

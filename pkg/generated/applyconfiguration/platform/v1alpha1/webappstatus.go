@@ -25,6 +25,9 @@ type WebAppStatusApplyConfiguration struct {
 	ReadyReplicas *int32 `json:"readyReplicas,omitempty"`
 	// updatedReplicas is the number of pods that run the current template.
 	UpdatedReplicas *int32 `json:"updatedReplicas,omitempty"`
+	// image is the image of the first container, whether spec.image or the template
+	// names it. While Ready is False, pods may still run an earlier one.
+	Image *string `json:"image,omitempty"`
 	// selector matches the pods, in the form that the scale subresource needs.
 	Selector *string `json:"selector,omitempty"`
 	// conditions say whether the WebApp is ready. Ready is the one to wait for:
@@ -69,6 +72,14 @@ func (b *WebAppStatusApplyConfiguration) WithReadyReplicas(value int32) *WebAppS
 // If called multiple times, the UpdatedReplicas field is set to the value of the last call.
 func (b *WebAppStatusApplyConfiguration) WithUpdatedReplicas(value int32) *WebAppStatusApplyConfiguration {
 	b.UpdatedReplicas = &value
+	return b
+}
+
+// WithImage sets the Image field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Image field is set to the value of the last call.
+func (b *WebAppStatusApplyConfiguration) WithImage(value string) *WebAppStatusApplyConfiguration {
+	b.Image = &value
 	return b
 }
 

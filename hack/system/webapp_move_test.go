@@ -1,0 +1,136 @@
+package system
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/hack/poll"
+)
+
+const (
+	plainManifests = `
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: "web:1", ports: [{containerPort: 3000}]}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {selector: {app: web}, ports: [{port: 80, targetPort: 3000}]}`
+
+	convertedManifest = `
+apiVersion: platform.tejo.dev/v1alpha1
+kind: WebApp
+metadata: {name: web}
+spec:
+  replicas: 2
+  ports: [{port: 80, targetPort: 3000}]
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: "web:1", ports: [{containerPort: 3000}]}]}`
+)
+
+// It runs the commands of docs/webapp.md, with Kubernetes' own controllers and simulated pods.
+func TestDeploymentMovesInAndOutWithoutLosingItsEndpoints(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	f.useNamespace("default")
+	f.install("manifests", "")
+	f.runInstalled("steadwatch")
+	dir := t.TempDir()
+	f.must(os.WriteFile(filepath.Join(dir, "deployment.yaml"), []byte(plainManifests), 0o600))
+	f.must(os.WriteFile(filepath.Join(dir, "webapp.yaml"), []byte(convertedManifest), 0o600))
+	run := func(script string) {
+		t.Helper()
+		shell := f.asAdmin("sh", "-ec", script)
+		shell.Dir = dir
+		if out, err := shell.CombinedOutput(); err != nil {
+			t.Fatalf("got %v, want success from:\n%s\n%s", err, script, out)
+		}
+	}
+	recipe := func(heading string) string {
+		_, section, _ := strings.Cut(read(t, "../../docs/webapp.md"), "## "+heading)
+		return strings.Split(section, "```")[1][len("sh"):]
+	}
+	run("kubectl apply -f deployment.yaml && kubectl rollout status deployment/web")
+	version := f.waitForEndpoints("at first", "")
+	before, err := f.services().Get(t.Context(), "web", metav1.GetOptions{})
+	f.must(err)
+	changes, err := f.kube.DiscoveryV1().EndpointSlices(f.ns).Watch(t.Context(), metav1.ListOptions{LabelSelector: ofService, ResourceVersion: version})
+	f.must(err)
+	fewest := make(chan int)
+	go func() {
+		lowest := 2
+		for event := range changes.ResultChan() {
+			if slice, ok := event.Object.(*discoveryv1.EndpointSlice); ok {
+				lowest = min(lowest, len(readyPods(slice)))
+			}
+		}
+		fewest <- lowest
+	}()
+
+	run(recipe("Move a running Deployment in"))
+	f.waitForEndpoints("as a WebApp", "web")
+	run(recipe("Move it out again"))
+	f.waitForEndpoints("as a Deployment again", "")
+
+	changes.Stop()
+	if got := <-fewest; got == 0 {
+		t.Error("the Service had no ready endpoint at some time, want always one")
+	}
+	after, err := f.services().Get(t.Context(), "web", metav1.GetOptions{})
+	f.must(err)
+	f.check("the Service's address", equal(after.Spec.ClusterIP, before.Spec.ClusterIP))
+}
+
+const ofService = discoveryv1.LabelServiceName + "=web"
+
+// waitForEndpoints waits until there are two pods, which are those of a WebApp or of none, and are the Service's ready endpoints.
+// It returns the resourceVersion of the EndpointSlices.
+func (f *fixture) waitForEndpoints(when, webApp string) (version string) {
+	f.Helper()
+	poll.Eventually(f, "the endpoints "+when, func() error {
+		pods, err := f.kube.CoreV1().Pods(f.ns).List(f.Context(), metav1.ListOptions{})
+		f.must(err)
+		var want []string
+		for _, pod := range pods.Items {
+			if pod.Labels["platform.tejo.dev/webapp"] != webApp {
+				return fmt.Errorf("got the pod %s, want it gone", pod.Name)
+			}
+			want = append(want, pod.Name)
+		}
+		list, err := f.kube.DiscoveryV1().EndpointSlices(f.ns).List(f.Context(), metav1.ListOptions{LabelSelector: ofService})
+		f.must(err)
+		version = list.ResourceVersion
+		if len(list.Items) != 1 || len(want) != 2 || !slices.Equal(readyPods(&list.Items[0]), want) {
+			return fmt.Errorf("got %s, want one EndpointSlice with the two pods %q", toJSON(list.Items), want)
+		}
+		return nil
+	})
+	return version
+}
+
+func readyPods(slice *discoveryv1.EndpointSlice) (names []string) {
+	for _, e := range slice.Endpoints {
+		if ptr.Deref(e.Conditions.Ready, false) {
+			names = append(names, e.TargetRef.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -1,0 +1,145 @@
+package system
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/steadwatch/steadwatch/hack/poll"
+)
+
+// settingsStep is a patch of the WebApp's spec, and how a child looks after it.
+type settingsStep struct{ patch, want string }
+
+func (f *fixture) playSettings(steps []settingsStep, describe func() (string, error)) {
+	f.Helper()
+	for _, step := range steps {
+		f.patchApp(step.patch)
+		poll.Eventually(f, "the child after "+step.patch, func() error {
+			got, err := describe()
+			if err != nil {
+				return err
+			}
+			return equal(got, step.want)
+		})
+	}
+}
+
+func (f *fixture) describeDeployment(describe func(appsv1.DeploymentSpec) string) func() (string, error) {
+	return func() (string, error) {
+		d, err := f.deployments().Get(f.Context(), "web", metav1.GetOptions{})
+		if err != nil {
+			return "", err
+		}
+		return describe(d.Spec), nil
+	}
+}
+
+func TestRolloutSettingsReachTheDeploymentAndLeaveIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	const (
+		defaults = `{"type":"RollingUpdate","rollingUpdate":{"maxUnavailable":"25%","maxSurge":"25%"}} 0 600`
+		recreate = `{"type":"Recreate"} 0 600`
+		reset    = `{"strategy": null, "minReadySeconds": null, "progressDeadlineSeconds": null}`
+	)
+	describe := f.describeDeployment(func(s appsv1.DeploymentSpec) string {
+		return fmt.Sprint(toJSON(s.Strategy), " ", s.MinReadySeconds, " ", *s.ProgressDeadlineSeconds)
+	})
+
+	f.playSettings([]settingsStep{
+		{`{}`, defaults},
+		{`{"strategy": {"type": "Recreate"}}`, recreate}, // the API server's defaults are in the way
+		{reset, defaults},
+		{
+			`{"strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0}}, "minReadySeconds": 5, "progressDeadlineSeconds": 60}`,
+			`{"type":"RollingUpdate","rollingUpdate":{"maxUnavailable":0,"maxSurge":"25%"}} 5 60`,
+		},
+		{`{"strategy": {"type": "Recreate", "rollingUpdate": null}, "minReadySeconds": null, "progressDeadlineSeconds": null}`, recreate},
+		{`{"strategy": {"type": "RollingUpdate"}}`, defaults},
+		{`{"strategy": {"type": "Recreate"}}`, recreate},
+		{reset, defaults},
+	}, describe)
+
+	f.patchDeployment(types.MergePatchType, `{"spec": {"strategy": {"rollingUpdate": {"maxSurge": 3}}}}`)
+	f.playSettings([]settingsStep{{`{"strategy": {"type": "Recreate"}}`, recreate}}, describe) // so is another writer's value
+}
+
+func TestServiceSettingsReachTheServiceAndLeaveIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+
+	f.playSettings([]settingsStep{
+		{`{}`, "ClusterIP 0 team= scrape="},
+		{
+			`{"service": {"type": "NodePort", "labels": {"team": "shop"}, "annotations": {"scrape": "true"}}, "ports": [{"port": 80, "nodePort": 30080}]}`,
+			"NodePort 30080 team=shop scrape=true",
+		},
+		{`{"service": {"type": "LoadBalancer", "labels": null}, "ports": [{"port": 80, "nodePort": 30081}]}`, "LoadBalancer 30081 team= scrape=true"},
+		{`{"service": null, "ports": [{"port": 80}]}`, "ClusterIP 0 team= scrape="},
+	}, func() (string, error) {
+		s, err := f.services().Get(t.Context(), "web", metav1.GetOptions{})
+		if err != nil {
+			return "", err
+		}
+		return fmt.Sprintf("%s %d team=%s scrape=%s", s.Spec.Type, s.Spec.Ports[0].NodePort, s.Labels["team"], s.Annotations["scrape"]), nil
+	})
+}
+
+func TestDefaultReadinessProbeGivesWayToOneOfTheTemplate(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	containers := func(list string) string { return `{"template": {"spec": {"containers": [` + list + `]}}}` }
+	const own = `"readinessProbe": {"exec": {"command": ["true"]}}`
+
+	f.playSettings([]settingsStep{
+		{`{"ports": [{"port": 80, "targetPort": "http"}]}`, `http:8080 {"tcpSocket":{"port":8080}}`},
+		{containers(`{"name": "app", "resources": {"limits": {"cpu": 1}}}`), `http:8080 {"tcpSocket":{"port":8080}}`},
+		{containers(`{"name": "app", ` + own + `}`), `http:8080 {"exec":{"command":["true"]}}`},
+		{`{"template": null, "port": 81}`, `http:81 {"tcpSocket":{"port":81}}`},
+		{containers(`{"name": "app"}, {"name": "proxy", "image": "proxy", ` + own + `}`), `http:81 none`},
+	}, f.describeDeployment(func(s appsv1.DeploymentSpec) string {
+		first, probe := s.Template.Spec.Containers[0], "none"
+		if first.ReadinessProbe != nil {
+			probe = toJSON(first.ReadinessProbe.ProbeHandler)
+		}
+		if len(first.Ports) != 1 {
+			return toJSON(first.Ports)
+		}
+		return fmt.Sprintf("%s:%d %s", first.Ports[0].Name, first.Ports[0].ContainerPort, probe)
+	}))
+}
+
+func TestImageColumnShowsTheImageOfATemplate(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+
+	f.playSettings([]settingsStep{
+		{`{}`, "web:1"},
+		{`{"image": null, "template": {"spec": {"containers": [{"name": "app", "image": "web:2"}]}}}`, "web:2"},
+	}, func() (string, error) {
+		var table metav1.Table
+		body, err := f.kube.Discovery().RESTClient().Get().AbsPath("/apis/platform.tejo.dev/v1alpha1/namespaces", f.ns, "webapps/web").
+			SetHeader("Accept", "application/json;as=Table;g=meta.k8s.io;v=v1").DoRaw(t.Context())
+		f.must(err)
+		f.must(json.Unmarshal(body, &table))
+		for n, column := range table.ColumnDefinitions {
+			if column.Name == "Image" {
+				return fmt.Sprint(table.Rows[0].Cells[n]), nil
+			}
+		}
+		return "no such column", nil
+	})
+}

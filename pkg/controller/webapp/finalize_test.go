@@ -1,0 +1,61 @@
+package webapp
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kubefake "k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/fake"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// The pods never terminate.
+func TestDrainTakesItsTimeoutWhateverTheAPIServersClockSays(t *testing.T) {
+	for name, test := range map[string]struct{ deletedAgo, want time.Duration }{
+		"the clocks agree":                       {0, 30 * time.Second},
+		"the controller's is ahead":              {45 * time.Second, 30 * time.Second},
+		"the controller's is behind":             {-45 * time.Second, 30 * time.Second},
+		"the controller's is far behind":         {-time.Hour, 30 * time.Second},
+		"the controller has restarted for hours": {2 * time.Hour, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				app, start := newApp(""), time.Now()
+				app.DeletionTimestamp, app.Finalizers = new(metav1.NewTime(start.Add(-test.deletedAgo))), []string{v1alpha1.Finalizer}
+				deployment := &appsv1.Deployment{
+					ObjectMeta: metav1.ObjectMeta{Namespace: app.Namespace, Name: app.Name,
+						OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(app, kind)}},
+					Spec:   appsv1.DeploymentSpec{Replicas: new(int32(0))},
+					Status: appsv1.DeploymentStatus{Replicas: 1},
+				}
+				queue := controller.NewQueue("", controller.Options{})
+				defer queue.ShutDown()
+				scope := informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}).NewScope(t.Context())
+				c := New(kubefake.NewClientset(deployment), fake.NewSimpleClientset(app), scope, queue, &record.FakeRecorder{})
+
+				for {
+					result, err := c.finalize(t.Context(), app, 30*time.Second)
+					if err != nil {
+						t.Fatal(err)
+					}
+					if result.RequeueAfter == 0 {
+						break
+					}
+					time.Sleep(result.RequeueAfter)
+				}
+
+				if got := time.Since(start); got != test.want {
+					t.Errorf("the finalizer was removed after %s, want %s", got, test.want)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,102 @@
+package webapp
+
+import (
+	"cmp"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+)
+
+// The name and the default of the container port that spec.port stands for.
+const (
+	portName    = "http"
+	defaultPort = 8080
+)
+
+// mainPort returns the container port that spec.port stands for, and whether the template declares it.
+func mainPort(spec v1alpha1.WebAppSpec) (main corev1.ContainerPort, declared bool) {
+	main = corev1.ContainerPort{Name: portName, ContainerPort: cmp.Or(spec.Port, defaultPort)}
+	if spec.Template == nil || len(spec.Template.Spec.Containers) == 0 {
+		return main, false
+	}
+	for _, port := range spec.Template.Spec.Containers[0].Ports {
+		matches := port.Protocol == corev1.ProtocolTCP && (spec.Port == 0 || spec.Port == port.ContainerPort)
+		if matches && (!declared || port.Name == portName) {
+			main, declared = port, true
+		}
+	}
+	return main, declared
+}
+
+// needsMainPort is false only if the template and spec.ports describe all ports between them.
+func needsMainPort(spec v1alpha1.WebAppSpec) bool {
+	return spec.Port != 0 || spec.Template == nil || len(spec.Ports) == 0 ||
+		slices.ContainsFunc(spec.Ports, func(port v1alpha1.ServicePort) bool { return targetsMainPort(spec, port) })
+}
+
+// targetsMainPort reports whether a port of the Service targets the name "http", and the template leaves that to spec.port.
+func targetsMainPort(spec v1alpha1.WebAppSpec, port v1alpha1.ServicePort) bool {
+	_, declared := declaredPort(spec, portName)
+	return port.TargetPort != nil && *port.TargetPort == intstr.FromString(portName) && !declared
+}
+
+// declaredPort returns the number of the template's port of that name.
+func declaredPort(spec v1alpha1.WebAppSpec, name string) (number int32, found bool) {
+	for _, c := range runningContainers(spec) {
+		for _, port := range c.Ports {
+			if port.Name == name {
+				return port.ContainerPort, true
+			}
+		}
+	}
+	return 0, false
+}
+
+// servicePorts returns the ports of the Service. Each has a targetPort, so that a change to the default is reverted too.
+func servicePorts(spec v1alpha1.WebAppSpec) []v1alpha1.ServicePort {
+	main, _ := mainPort(spec)
+	mainTarget := intstr.FromInt32(main.ContainerPort)
+	if main.Name != "" { // a name reaches both old and new pods while the number changes
+		mainTarget = intstr.FromString(main.Name)
+	}
+	if len(spec.Ports) == 0 {
+		return []v1alpha1.ServicePort{{Name: portName, Port: main.ContainerPort, TargetPort: &mainTarget, Protocol: corev1.ProtocolTCP}}
+	}
+
+	ports := slices.Clone(spec.Ports)
+	for n, port := range ports {
+		switch {
+		case port.TargetPort == nil:
+			ports[n].TargetPort = new(intstr.FromInt32(port.Port))
+		case targetsMainPort(spec, port) && main.Name != portName: // the template has it under another name, or under none
+			ports[n].TargetPort = new(intstr.FromInt32(main.ContainerPort))
+		}
+	}
+	return ports
+}
+
+// probedPort returns what the Service's first TCP port targets. It returns a number, because a probe knows only the names of its
+// own container. A name that nobody declares stays, so that the pod, which the Service cannot reach, does not become ready.
+func probedPort(spec v1alpha1.WebAppSpec) (_ intstr.IntOrString, found bool) {
+	ports := servicePorts(spec)
+	n := slices.IndexFunc(ports, func(port v1alpha1.ServicePort) bool {
+		return cmp.Or(port.Protocol, corev1.ProtocolTCP) == corev1.ProtocolTCP
+	})
+	if n < 0 {
+		return intstr.IntOrString{}, false
+	}
+	target := *ports[n].TargetPort
+	if target.Type == intstr.Int {
+		return target, true
+	}
+	if main, _ := mainPort(spec); needsMainPort(spec) && main.Name == target.StrVal {
+		return intstr.FromInt32(main.ContainerPort), true
+	}
+	if number, declared := declaredPort(spec, target.StrVal); declared {
+		return intstr.FromInt32(number), true
+	}
+	return target, true
+}
