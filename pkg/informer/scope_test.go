@@ -328,3 +328,19 @@ func TestIndexOfAScopeIsAsCurrentAsGet(t *testing.T) {
 		t.Errorf("got %q and the error %v, want %q", got, err, want)
 	}
 }
+
+func TestRequestOfAnEndedScopeDoesNotSpoilThatOfAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := runningFactory(t, newFakeServer(t, always(widgetList(10, widget("a", "u", 9, validSpec)))), FactoryOptions{})
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		for range 20 { // the second request has to come before the release of the first, as it nearly always does
+			Namespaced[*Widget](f.NewScope(ended), widgets, Options{})
+			shared, endScope := requestWidgets(t, f)
+			if _, err := shared.Get(key("a")); err != nil {
+				t.Fatalf("got the error %v, want the object", err)
+			}
+			endScope()
+		}
+	})
+}
