@@ -260,3 +260,23 @@ func TestOnlyAStandbyPaysForAConfirmation(t *testing.T) {
 		})
 	}
 }
+
+// Nothing holds up a reconcile for an informer that it requests itself, and a standby may have filled that long ago.
+func TestGetFailsUntilTheCacheIsConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.put(t, "configmaps", configMap("prod", "old"))
+		release := holdLease(t, server)
+		r := newReplica(t, server)
+		shared := informer.Namespaced[*corev1.ConfigMap](r.factory.NewScope(t.Context()), configMaps, informer.Options{})
+		r.start()
+		server.reject(func(r request) bool { return r.resource == "configmaps" })
+		server.delete(objectKey{"configmaps", "prod", "old"})
+
+		release()
+		advance(maxAcquireInterval + time.Second)
+
+		_, err := shared.Get(cache.NewObjectName("prod", "old"))
+		checkError(t, "Get of an object that the previous leader has deleted", err, "not confirmed")
+	})
+}
