@@ -33,7 +33,7 @@ type cluster struct {
 // factory.ClientConfig, so that only the leader can write. Metrics, explanations and logs give the cluster's name.
 //
 // AddCluster sends no request, so a cluster that is down holds up only the controllers that need it. It fails if the Manager has
-// stopped, or if name is empty or in use. If a cluster of that name is just stopping, it waits for that.
+// stopped, if ctx is canceled, or if name is empty or in use. If a cluster of that name is just stopping, it waits for that.
 func (m *Manager) AddCluster(ctx context.Context, name string, config *rest.Config, namespaces ...string) (*informer.Factory, error) {
 	if name == "" {
 		return nil, errors.New("add cluster: it needs a name")
@@ -62,7 +62,7 @@ func (m *Manager) AddCluster(ctx context.Context, name string, config *rest.Conf
 		if predecessor == nil {
 			return c.factory, nil
 		}
-		<-predecessor.stopped
+		waitFor(ctx, predecessor.stopped)
 	}
 }
 
@@ -71,6 +71,9 @@ func (m *Manager) tryRegisterCluster(c *cluster) (predecessor *cluster, _ error)
 	defer m.mu.Unlock()
 	if m.stopping.Err() != nil {
 		return nil, errStopped
+	}
+	if err := c.ctx.Err(); err != nil {
+		return nil, err
 	}
 	for _, other := range m.clusters {
 		switch {

@@ -61,8 +61,9 @@ type managed struct {
 // running reconciles may then finish, as at a shutdown. After that its scope ends, and its metrics and its page are gone.
 //
 // Add calls setup at once. It fails, and leaves nothing behind, if the setup has made an invalid request, if the Manager has
-// stopped, or if name is in use. name labels the controller's metrics and logs. If a controller of that name is just stopping,
-// Add waits for it, so to replace one, cancel its context and add the new one.
+// stopped, if ctx is canceled, or if name is in use. name labels the controller's metrics and logs. If a controller of that name
+// is just stopping, Add waits for its reconciles. So to replace one, cancel its context and add the new one, but not from one of
+// its own reconciles, which would wait for itself.
 //
 // In a reconcile, derive ctx from the Context of your scope. That of the reconcile ends with it.
 func (m *Manager) Add(ctx context.Context, name string, o controller.Options, setup SetupFunc) error {
@@ -133,6 +134,8 @@ func (m *Manager) register(c *managed) error {
 		}
 		select {
 		case <-predecessor.stopped:
+		case <-c.ctx.Done():
+			return c.ctx.Err()
 		case <-m.stopping.Done(): // the predecessor may be waiting for the caller
 			return errStopped
 		}
@@ -144,6 +147,9 @@ func (m *Manager) tryRegister(c *managed) (predecessor *managed, _ error) {
 	defer m.mu.Unlock()
 	if m.stopping.Err() != nil {
 		return nil, errStopped
+	}
+	if err := c.ctx.Err(); err != nil {
+		return nil, err
 	}
 	for _, other := range m.controllers {
 		switch {
@@ -241,10 +247,10 @@ func (m *Manager) initialControllersCanStart() bool {
 	return !slices.ContainsFunc(m.listControllers(), func(c *managed) bool { return c.isInitial && !c.canStart() })
 }
 
-// waitFor returns true once a stage of Run has begun, or false if ctx is canceled first.
-func waitFor(ctx context.Context, stage <-chan struct{}) bool {
+// waitFor returns true once a channel is closed, or false if ctx is canceled first.
+func waitFor(ctx context.Context, closed <-chan struct{}) bool {
 	select {
-	case <-stage:
+	case <-closed:
 		return true
 	case <-ctx.Done():
 		return false

@@ -418,3 +418,31 @@ func TestOnlyTheLeaderWritesToAnotherCluster(t *testing.T) {
 		}
 	})
 }
+
+func TestAddingFailsOnceItsContextIsCanceled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.put(t, "webapps", webApp("prod", "web"))
+		r := newReplica(t, server)
+		ctx, stop := context.WithCancel(t.Context())
+		checkError(t, "Add", r.Add(ctx, "slow", controller.Options{}, reconcileWebApps(taking(10*time.Second))), "")
+		r.start()
+		stop()
+
+		_, err := r.AddCluster(ctx, "east", clusterConfig(server))
+		checkError(t, "AddCluster", err, "context canceled")
+		checkError(t, "Add", r.Add(ctx, "late", controller.Options{}, reconcileWebApps(succeed)), "context canceled")
+
+		ctx, stop = context.WithTimeout(t.Context(), time.Second)
+		defer stop()
+		checkError(t, "Add behind a predecessor", r.Add(ctx, "slow", controller.Options{}, reconcileWebApps(succeed)), "deadline exceeded")
+	})
+}
+
+// taking returns a reconcile function that takes some time.
+func taking(d time.Duration) controller.ReconcileFunc {
+	return func(context.Context, cache.ObjectName) (controller.Result, error) {
+		time.Sleep(d)
+		return controller.Result{}, nil
+	}
+}
