@@ -30,7 +30,8 @@ type cluster struct {
 
 // AddCluster returns a Factory for another cluster, which runs until ctx is canceled or Run returns. It watches the given
 // namespaces, or all. A controller requests its informers from scope.In(factory), and builds its clients from
-// factory.ClientConfig, so that only the leader can write. Metrics, explanations and logs give the cluster's name.
+// factory.ClientConfig, so that only the leader can write. Metrics, explanations and logs give the cluster's name. If such a
+// controller stops together with the cluster, its running reconciles may finish first.
 //
 // AddCluster sends no request, so a cluster that is down holds up only the controllers that need it. It fails if the Manager has
 // stopped, if ctx is canceled, or if name is empty or in use. If a cluster of that name is just stopping, it waits for that.
@@ -87,7 +88,7 @@ func (m *Manager) tryRegisterCluster(c *cluster) (predecessor *cluster, _ error)
 
 	m.clusters = append(m.clusters, c)
 	if isClosed(m.started) {
-		c.factory.Start(klog.NewContext(c.ctx, m.logger))
+		c.factory.Start(klog.NewContext(context.Background(), m.logger)) // until unregisterCluster
 	}
 	if isClosed(m.leading) {
 		c.factory.Activate()
@@ -96,7 +97,15 @@ func (m *Manager) tryRegisterCluster(c *cluster) (predecessor *cluster, _ error)
 	return nil, nil
 }
 
+// unregisterCluster stops a cluster, after the reconciles of the controllers that use it and are stopping too.
 func (m *Manager) unregisterCluster(c *cluster) {
+	isOfCluster := func(i *informer.Informer) bool { return i.Cluster() == c.factory.Cluster() }
+	for _, user := range m.listControllers() {
+		isStopping := user.ctx.Err() != nil || m.stopping.Err() != nil
+		if isStopping && slices.ContainsFunc(user.scope.Informers(), isOfCluster) {
+			waitFor(m.aborted, user.stopped)
+		}
+	}
 	c.factory.Shutdown()
 	c.dialer.CloseAll()
 	m.mu.Lock()

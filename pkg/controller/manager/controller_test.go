@@ -446,3 +446,35 @@ func taking(d time.Duration) controller.ReconcileFunc {
 		return controller.Result{}, nil
 	}
 }
+
+func TestClusterOutlivesTheReconcilesThatStopWithIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.put(t, "webapps", webApp("prod", "web"))
+		r := newReplica(t, server)
+		var parent context.Context // which ends early in the shutdown, because its controller is idle
+		r.mustAdd("parent", controller.Options{}, func(scope *informer.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc) {
+			parent = scope.Context()
+			return nil, succeed
+		})
+		east, err := r.AddCluster(parent, "east", clusterConfig(newAPIServer()))
+		checkError(t, "AddCluster", err, "")
+		lastRead := errRunning
+		err = r.Add(parent, "copy", controller.Options{}, func(scope *informer.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc) {
+			copies := informer.Namespaced[*corev1.Secret](scope.In(east), secrets, informer.Options{})
+			return reconcileWebApps(func(context.Context, cache.ObjectName) (controller.Result, error) {
+				time.Sleep(10 * time.Second)
+				lastRead = copies.ListError("prod", nil)
+				return controller.Result{}, nil
+			})(scope, q)
+		})
+		checkError(t, "Add", err, "")
+		r.start()
+
+		r.cancel()
+		advance(10 * time.Second)
+
+		checkError(t, "Run", r.result(), "")
+		checkError(t, "the last read of the reconcile", lastRead, "")
+	})
+}

@@ -74,9 +74,8 @@ func (m *Manager) beginShutdown() {
 func (m *Manager) startInformers(ctx context.Context) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.factory.Start(ctx)
-	for _, c := range m.clusters {
-		c.factory.Start(klog.NewContext(c.ctx, m.logger))
+	for _, factory := range m.factories() {
+		factory.Start(ctx)
 	}
 	close(m.started)
 }
