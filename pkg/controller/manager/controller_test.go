@@ -478,3 +478,22 @@ func TestClusterOutlivesTheReconcilesThatStopWithIt(t *testing.T) {
 		checkError(t, "the last read of the reconcile", lastRead, "")
 	})
 }
+
+func TestRunReturnsAlthoughAnEventHandlerHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.put(t, "webapps", webApp("prod", "web"))
+		r := newReplica(t, server)
+		r.mustAdd("webapp", controller.Options{}, func(scope *informer.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc) {
+			primary := informer.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
+			primary.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { <-t.Context().Done() }})
+			return primary, succeed
+		})
+		r.start()
+
+		r.cancel()
+		advance(cancelGracePeriod)
+
+		checkError(t, "Run", r.result(), "an event handler")
+	})
+}

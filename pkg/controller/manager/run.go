@@ -55,7 +55,7 @@ func (m *Manager) Run(ctx context.Context) error {
 
 	err := m.lead(electedAtOnce)
 
-	m.stopInformers()
+	err = errors.Join(err, m.stopInformers())
 	stopEvents()
 	stopElection()
 	stopServers()
@@ -80,12 +80,26 @@ func (m *Manager) startInformers(ctx context.Context) {
 	close(m.started)
 }
 
-// stopInformers stops the factories of all clusters, and waits for them.
-func (m *Manager) stopInformers() {
-	m.factory.Shutdown()
-	for _, c := range m.listClusters() {
-		c.stop()
-		<-c.stopped
+// stopInformers stops the factories of all clusters, and waits for them. An informer waits for its event handlers, and one of
+// those must not keep the process alive, and the Lease with it.
+func (m *Manager) stopInformers() error {
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		clusters := m.listClusters()
+		for _, c := range clusters {
+			c.stop()
+		}
+		m.factory.Shutdown()
+		for _, c := range clusters {
+			<-c.stopped
+		}
+	}()
+	select {
+	case <-stopped:
+		return nil
+	case <-time.After(cancelGracePeriod):
+		return errors.New("an informer has not stopped: an event handler, an index function or a transform may be blocked")
 	}
 }
 
