@@ -46,7 +46,7 @@ type managed struct {
 	reconcile controller.ReconcileFunc
 	metrics   *controllerMetrics
 
-	required    []*informer.Informer // those that the setup has requested
+	required    []*informer.Informer // the primary ones, and then the others that the setup has requested
 	primary     []*informer.Informer // one for each namespace
 	otherShards []*informer.Informer // nil unless this process is the default shard
 
@@ -80,13 +80,18 @@ func (m *Manager) Add(ctx context.Context, name string, o controller.Options, se
 
 	var primary Primary
 	primary, c.reconcile = setup(c.scope, c.queue)
-	c.required = c.scope.Informers()
+	if primary != nil {
+		c.primary = primary.Informers()
+	}
+	// Explain takes the first informers of a resource for the primary ones, which may also come from another scope.
+	secondary := slices.DeleteFunc(c.scope.Informers(), func(i *informer.Informer) bool { return slices.Contains(c.primary, i) })
+	c.required = slices.Concat(c.primary, secondary)
 	if err := m.validate(c, primary); err != nil {
 		return fmt.Errorf("add controller %s: %w", name, err)
 	}
 	explained := explain.Controller{Queue: c.queue, Informers: c.required, ShardLease: m.options.shardLease}
 	if primary != nil {
-		c.primary, c.otherShards = primary.Informers(), m.watchOtherShards(primary)
+		c.otherShards = m.watchOtherShards(primary)
 		primary.AddEventHandler(c.metrics.convergenceHandler())
 		explained.Resource, explained.Cluster = primary.Resource(), primary.Scope().Factory()
 	}

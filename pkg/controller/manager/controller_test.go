@@ -497,3 +497,19 @@ func TestRunReturnsAlthoughAnEventHandlerHangs(t *testing.T) {
 		checkError(t, "Run", r.result(), "an event handler")
 	})
 }
+
+func TestExplainReadsTheStatedPrimary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.put(t, "webapps", webApp("prod", "web"))
+		r := newReplica(t, server)
+		r.mustAdd("webapp", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+			informer.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{LabelSelector: "template"})
+			return reconcileWebApps(succeed)(scope, queue)
+		})
+
+		r.start()
+
+		r.checkBody(debugAddress, "/debug/explain?key=prod/web", "converged:", true)
+	})
+}
