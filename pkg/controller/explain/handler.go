@@ -152,13 +152,15 @@ func (all views) ofKind(kind string) views {
 	return slices.DeleteFunc(slices.Clone(all), func(v *controllerView) bool { return best == nil || v.name() != best.name() })
 }
 
-// withObject returns those that cache the object, or else the first.
+// withObject returns those that cache the object, or else the first that watches its namespace, or else the first.
 func (all views) withObject(key cache.ObjectName) views {
-	found := slices.DeleteFunc(slices.Clone(all), func(v *controllerView) bool { return v.object(key) == nil })
-	if len(found) == 0 {
-		return all[:1]
+	if found := slices.DeleteFunc(slices.Clone(all), func(v *controllerView) bool { return v.object(key) == nil }); len(found) > 0 {
+		return found
 	}
-	return found
+	if n := slices.IndexFunc(all, func(v *controllerView) bool { return v.primary(key.Namespace) != nil }); n >= 0 {
+		return all[n : n+1]
+	}
+	return all[:1]
 }
 
 // explain responds with the worst diagnosis, if several controllers reconcile the object.

@@ -513,3 +513,20 @@ func TestExplainReadsTheStatedPrimary(t *testing.T) {
 		r.checkBody(debugAddress, "/debug/explain?key=prod/web", "converged:", true)
 	})
 }
+
+func TestExplainAsksTheControllerOfTheNamespace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		server.reject(func(r request) bool { return r.namespace == "forbidden" })
+		r := newReplica(t, server)
+		for _, namespace := range []string{"allowed", "forbidden"} {
+			r.mustAdd(namespace, controller.Options{}, func(scope *informer.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc) {
+				return informer.Namespaced[*corev1.Secret](scope, secrets, informer.Options{Namespace: namespace}), succeed
+			})
+		}
+
+		r.start()
+
+		r.checkBody(debugAddress, "/debug/explain?kind=secret&key=forbidden/a", "broken: the cache of secrets is stale", true)
+	})
+}
