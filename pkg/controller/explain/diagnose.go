@@ -86,6 +86,11 @@ func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object, live diag
 		return caches
 	case live.Stage == atCache:
 		return live
+	case s.external && e.Last.ConsecutiveFailures > 0:
+		return diagnoseError(e.Last, nil)
+	case s.external:
+		return diagnosis{Verdict: unknown, Stage: atWorker, Why: "no reconcile is failing, and this controller has no primary informer",
+			Do: "Check the result of its reconciles."}
 	case o == nil:
 		return diagnosis{Verdict: unknown, Stage: atCache, Why: "there is no such object",
 			Do: "kubectl get " + s.resource + " --all-namespaces"}
@@ -118,7 +123,7 @@ func (s *snapshot) diagnoseCaches(key cache.ObjectName) diagnosis {
 	cachesObject := func(w watch) bool {
 		return w.Resource == s.resource && w.Cluster == s.cluster && (w.Namespace == "" || w.Namespace == key.Namespace)
 	}
-	if key.Namespace != "" && !slices.ContainsFunc(s.watches, cachesObject) {
+	if key.Namespace != "" && !s.external && !slices.ContainsFunc(s.watches, cachesObject) {
 		return diagnosis{Verdict: unknown, Stage: atWatch, Why: "this controller does not watch namespace " + key.Namespace,
 			Do: "Ask the controller of that namespace."}
 	}

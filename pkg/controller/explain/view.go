@@ -118,6 +118,7 @@ func (v *controllerView) object(key cache.ObjectName) metav1.Object {
 // snapshot is the state of a controller at one moment, without its objects.
 type snapshot struct {
 	resource string
+	external bool      // its keys name no objects that it caches
 	standby  diagnosis // of all objects, while this process is not the leader
 	cluster  string
 	watches  []watch
@@ -145,6 +146,7 @@ func (w watch) location(namespace string) string {
 
 func (v *controllerView) snapshot() *snapshot {
 	s := &snapshot{resource: v.name(), cluster: v.cluster(), standby: standby(v.handler.leader), entries: map[cache.ObjectName]controller.Entry{}}
+	s.external = v.Resource.Empty()
 	for _, i := range v.Informers {
 		s.watches = append(s.watches, watch{Status: i.Status(), affects: i.IsNeededFor})
 	}

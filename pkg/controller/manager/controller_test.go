@@ -530,3 +530,19 @@ func TestExplainAsksTheControllerOfTheNamespace(t *testing.T) {
 		r.checkBody(debugAddress, "/debug/explain?kind=secret&key=forbidden/a", "broken: the cache of secrets is stale", true)
 	})
 }
+
+func TestExplainShowsTheErrorOfAControllerWithoutAPrimary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, newAPIServer())
+		r.mustAdd("external", controller.Options{}, func(_ *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+			queue.Add(cache.NewObjectName("prod", "account"))
+			return nil, func(context.Context, cache.ObjectName) (controller.Result, error) {
+				return controller.Result{}, errRunning
+			}
+		})
+
+		r.start()
+
+		r.checkBody(debugAddress, "/debug/explain?key=prod/account", "retrying: "+errRunning.Error(), true)
+	})
+}
