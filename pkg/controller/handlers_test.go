@@ -2,6 +2,7 @@ package controller
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -165,5 +166,22 @@ func TestRunRejectsAnUnknownIndex(t *testing.T) {
 	const want = `index "configmap" does not exist: add it, or use one of ["secret"]`
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("Run returned %v, want an error with %q", err, want)
+	}
+}
+
+func TestReconcilesMayCreateHandlersAndTheQueueKeepsNone(t *testing.T) {
+	q := newQueue(t, Options{})
+	if err := q.Validate(); err != nil {
+		t.Fatal(err)
+	}
+
+	var reconciles sync.WaitGroup
+	for range 4 {
+		reconciles.Go(func() { q.EnqueueByIndex(cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil), "secret") })
+	}
+	reconciles.Wait()
+
+	if got := len(q.indexes); got != 0 {
+		t.Errorf("the queue keeps %d indexers, want none", got)
 	}
 }
