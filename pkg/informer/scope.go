@@ -100,7 +100,8 @@ func (s *scopeState) listUses() []*use {
 }
 
 // Namespaced returns the informers of a namespaced resource, for o.Namespace or else for the namespaces of the Factory. If that
-// has started, so do they. It does not wait for them: until they have synced, a lister's Get and [Shared.ListError] fail.
+// has started, so do they. It does not wait for them: until they have synced, a lister's Get and [Shared.ListError] fail. Before
+// the Factory starts, they report what a unit test has put into the cache.
 //
 // Requests with the same type, resource and options share their informers, so a reconcile may repeat one. A request with a
 // Transform is the exception: each gets informers of its own. [Scope.Err] returns the error of an invalid request.

@@ -69,7 +69,8 @@ func (m *Manager) MetricsHandler() http.Handler {
 }
 
 // DebugHandler serves the live page and /debug/, for a server of your own: see [explain.NewHandler]. It shows every object, and
-// has no authentication. kubectl steadwatch finds only the server of Options.DebugAddress.
+// has no authentication. Against DNS rebinding it refuses any host name but localhost, so a server that authenticates requests
+// sets their Host to that. kubectl steadwatch finds only the server of Options.DebugAddress.
 func (m *Manager) DebugHandler() http.Handler { return m.debug }
 
 // startServers serves each address that is set. If one is taken or stops serving, the Manager fails. stop waits for the servers.
