@@ -546,3 +546,27 @@ func TestExplainShowsTheErrorOfAControllerWithoutAPrimary(t *testing.T) {
 		r.checkBody(debugAddress, "/debug/explain?key=prod/account", "retrying: "+errRunning.Error(), true)
 	})
 }
+
+func TestInformerThatIsRequestedDuringAWriteHasItsResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		var r *replica
+		var late *informer.Shared[*corev1.ConfigMap]
+		r = newReplica(t, roundTripperFunc(func(sent *http.Request) (*http.Response, error) {
+			if sent.Method == http.MethodPost && strings.HasSuffix(sent.URL.Path, "/configmaps") {
+				late = informer.Namespaced[*corev1.ConfigMap](r.factory.NewScope(t.Context()), configMaps, informer.Options{})
+				synctest.Wait()
+				server.reject(func(r request) bool { return r.isWatch })
+			}
+			return server.RoundTrip(sent)
+		}))
+		r.start()
+
+		created := configMap("prod", "new")
+		_, err := coreclient.NewForConfigOrDie(r.Config).ConfigMaps("prod").Create(t.Context(), created, metav1.CreateOptions{})
+		checkError(t, "Create", err, "")
+
+		_, err = late.Get(cache.MetaObjectToName(created))
+		checkError(t, "Get", err, "")
+	})
+}
