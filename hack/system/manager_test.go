@@ -56,7 +56,8 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 			return controller.Result{}, nil
 		}
 	}))
-	m.AddTask(func(context.Context) error { reconciled <- "task"; return nil })
+	var taskHasRun atomic.Bool
+	m.AddTask(func(context.Context) error { taskHasRun.Store(true); return nil })
 	f.createConfigMaps(1, "")
 	other.createConfigMaps(1, "")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -67,9 +68,10 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 	f.waitForResponse("http://"+o.MetricsAddress+"/metrics", `result="requeue_after"`,
 		`steadwatch_informer_stale{resource="secrets",watched_namespace="`+other.ns+`"} 1`)
 	f.check("the namespace of the first reconcile", equal(<-reconciled, f.ns))
-	f.check("other reconciles and tasks before all caches have synced", equal(len(reconciled), 0))
+	poll.Eventually(t, "the task, which starts with the controller", func() error { return equal(taskHasRun.Load(), true) })
+	f.check("other reconciles before all caches have synced", equal(len(reconciled), 0))
 	allowed.Store(true)
-	poll.Eventually(t, "the other namespace and the task", func() error { return equal(len(reconciled), 2) })
+	poll.Eventually(t, "the other namespace", func() error { return equal(len(reconciled), 1) })
 	cancel()
 	if err := <-result; err == nil || f.leader() == "" {
 		t.Errorf("Run returns %v and the leader is %q, want an error and the Lease still held", err, f.leader())
