@@ -47,7 +47,7 @@ func (m *Manager) AddCluster(ctx context.Context, name string, config *rest.Conf
 		config.Proxy = http.ProxyFromEnvironment // or else client-go would cache the transport of each client
 	}
 	c := &cluster{requests: newRequestMetrics(name), dialer: connrotation.NewDialer(config.Dial), stopped: make(chan struct{})}
-	config.Dial = c.dialer.DialContext
+	config.Dial = c.dial
 	config.Wrap(c.requests.instrument)
 	config.Wrap(controller.RecordWrites)
 	config.Wrap(m.election.fence)
@@ -65,6 +65,16 @@ func (m *Manager) AddCluster(ctx context.Context, name string, config *rest.Conf
 		}
 		waitFor(ctx, predecessor.stopped)
 	}
+}
+
+// dial keeps a reconcile that outlasts the cluster from opening a connection after all have been closed.
+func (c *cluster) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := c.dialer.DialContext(ctx, network, address)
+	if err == nil && c.ctx.Err() != nil {
+		conn.Close()
+		return nil, fmt.Errorf("cluster %s was removed", c.factory.Cluster())
+	}
+	return conn, err
 }
 
 func (m *Manager) tryRegisterCluster(c *cluster) (predecessor *cluster, _ error) {

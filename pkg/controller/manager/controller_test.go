@@ -391,6 +391,29 @@ func TestClusterThatGoesDownIsReportedByName(t *testing.T) {
 	})
 }
 
+// A reconcile may outlast its cluster, and nothing would close a connection that it opens then.
+func TestRemovedClusterKeepsNoLateConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startReplica(t, newAPIServer())
+		ctx, removeCluster := context.WithCancel(t.Context())
+		client, server := net.Pipe()
+		defer server.Close()
+		east, err := r.AddCluster(ctx, "east", &rest.Config{Dial: func(context.Context, string, string) (net.Conn, error) {
+			removeCluster()
+			synctest.Wait()
+			return client, nil
+		}})
+		checkError(t, "AddCluster", err, "")
+
+		_, err = east.ClientConfig().Dial(t.Context(), "tcp", "east:443")
+
+		checkError(t, "Dial", err, "cluster east was removed")
+		if server.SetDeadline(time.Time{}) == nil { // it fails if either end is closed
+			t.Error("got an open connection, want it closed")
+		}
+	})
+}
+
 func TestOnlyTheLeaderWritesToAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
