@@ -45,12 +45,12 @@ spec:
         summary: "{{ $labels.job }}: no watch has delivered the canary for 15 minutes. Other controllers may miss changes too."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/watches-dead.md
 
-    # A resource is stale wherever it is watched. One alert covers all such resources.
+    # A resource of the process's own cluster is stale wherever it is watched. One alert covers all such resources.
     - alert: SteadwatchInformerStale
       expr: |
         count by (namespace, job, watched_namespace) (
-          steadwatch_informer_stale == 1
-          unless on (job, instance, resource) steadwatch_informer_stale == 0
+          steadwatch_informer_stale{watched_cluster=""} == 1
+          unless on (job, instance, watched_cluster, resource) steadwatch_informer_stale == 0
           and on (job, instance) leader_election_master_status == 1)
       for: 10m
       labels:
@@ -60,19 +60,34 @@ spec:
         summary: "{{ $labels.job }}: {{ $value }} caches{{ with $labels.watched_namespace }} of namespace {{ . }}{{ end }} have been stale for 10 minutes."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
 
-    # The same resources work in other namespaces.
-    - alert: SteadwatchNamespaceStale
+    # The same for a cluster from Manager.AddCluster. Not critical, because the other clusters are still served.
+    - alert: SteadwatchClusterStale
       expr: |
-        count by (namespace, job, watched_namespace) (
-          steadwatch_informer_stale == 1
-          and on (job, instance, resource) steadwatch_informer_stale == 0
+        count by (namespace, job, watched_cluster) (
+          steadwatch_informer_stale{watched_cluster!=""} == 1
+          unless on (job, instance, watched_cluster, resource) steadwatch_informer_stale == 0
           and on (job, instance) leader_election_master_status == 1)
       for: 10m
       labels:
         severity: warning
         audience: platform
       annotations:
-        summary: "{{ $labels.job }}: namespace {{ $labels.watched_namespace }} cannot be listed or watched. Check that it and its RoleBinding exist."
+        summary: "{{ $labels.job }}: {{ $value }} caches of cluster {{ $labels.watched_cluster }} have been stale for 10 minutes."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
+
+    # The same resources work in other namespaces of the same cluster.
+    - alert: SteadwatchNamespaceStale
+      expr: |
+        count by (namespace, job, watched_cluster, watched_namespace) (
+          steadwatch_informer_stale == 1
+          and on (job, instance, watched_cluster, resource) steadwatch_informer_stale == 0
+          and on (job, instance) leader_election_master_status == 1)
+      for: 10m
+      labels:
+        severity: warning
+        audience: platform
+      annotations:
+        summary: "{{ $labels.job }}: namespace {{ $labels.watched_namespace }}{{ with $labels.watched_cluster }} in cluster {{ . }}{{ end }} cannot be listed or watched. Check that it and its RoleBinding exist."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
 
     # Not critical, because a typo in a label is enough. Every process exports failing_objects for each controller.
@@ -114,7 +129,7 @@ spec:
         severity: warning
         audience: platform
       annotations:
-        summary: "{{ $labels.job }}: an index function or event handler has failed for {{ $value }} {{ $labels.resource }}."
+        summary: "{{ $labels.job }}: an index function or event handler has failed for {{ $value }} {{ $labels.resource }}{{ with $labels.watched_cluster }} in cluster {{ . }}{{ end }}."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-failing.md
 
     - alert: SteadwatchQueueBacklog

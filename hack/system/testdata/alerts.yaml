@@ -14,7 +14,7 @@ tests:
   - {series: 'workqueue_depth{instance="a", name="snapshot"}', values: 0 5000-500x9 0x9 stale}
   promql_expr_test:
   - expr: &fired |
-      count by (alertname, severity, namespace, name, shard, object_shard, watched_namespace) (
+      count by (alertname, severity, namespace, name, shard, object_shard, watched_cluster, watched_namespace) (
         count_over_time(ALERTS{alertstate="firing"}[1h]))
     eval_time: 50m
     exp_samples: []
@@ -100,6 +100,63 @@ tests:
     eval_time: 50m
     exp_samples:
     - {labels: '{alertname="SteadwatchNamespaceStale", severity="warning", watched_namespace="gone"}', value: 1}
+
+- name: one of two other clusters is down, which is not a missing namespace
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a", job="fleet"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", job="fleet", name="fleet"}', values: 1x60}
+  - {series: 'steadwatch_informer_stale{instance="a", job="fleet", resource="configmaps", watched_namespace="fleet"}', values: 0x60}
+  - {series: 'steadwatch_informer_stale{instance="a", job="fleet", resource="configmaps", watched_cluster="east", watched_namespace="copies"}', values: 0x60}
+  - {series: 'steadwatch_informer_stale{instance="a", job="fleet", resource="configmaps", watched_cluster="west", watched_namespace="copies"}', values: 1x60}
+  - {series: 'steadwatch_informer_stale{instance="a", job="fleet", resource="nodes", watched_cluster="west"}', values: 1x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchClusterStale", severity="warning", watched_cluster="west"}', value: 1}
+  alert_rule_test:
+  - alertname: SteadwatchClusterStale
+    eval_time: 50m
+    exp_alerts:
+    - exp_labels: {severity: warning, audience: platform, job: fleet, watched_cluster: west}
+      exp_annotations:
+        summary: "fleet: 2 caches of cluster west have been stale for 10 minutes."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
+
+- name: a healthy other cluster does not hide that the process's own is stale
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a", job="fleet"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", job="fleet", name="fleet"}', values: 1x60}
+  - {series: 'steadwatch_informer_stale{instance="a", job="fleet", resource="configmaps"}', values: 1x60}
+  - {series: 'steadwatch_informer_stale{instance="a", job="fleet", resource="configmaps", watched_cluster="east"}', values: 0x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchInformerStale", severity="critical"}', value: 1}
+
+- name: one of two namespaces of another cluster is missing
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a", job="fleet"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", job="fleet", name="fleet"}', values: 1x60}
+  - {series: 'steadwatch_informer_stale{instance="a", job="fleet", resource="configmaps", watched_cluster="east", watched_namespace="ok"}', values: 0x60}
+  - {series: 'steadwatch_informer_stale{instance="a", job="fleet", resource="configmaps", watched_cluster="east", watched_namespace="gone"}', values: 1x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchNamespaceStale", severity="warning", watched_cluster="east", watched_namespace="gone"}', value: 1}
+  alert_rule_test:
+  - alertname: SteadwatchNamespaceStale
+    eval_time: 50m
+    exp_alerts:
+    - exp_labels: {severity: warning, audience: platform, job: fleet, watched_cluster: east, watched_namespace: gone}
+      exp_annotations:
+        summary: "fleet: namespace gone in cluster east cannot be listed or watched. Check that it and its RoleBinding exist."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
 
 - name: a tenant's quota is exhausted
   interval: 1m

@@ -14,7 +14,7 @@ tests:
   - {series: 'workqueue_depth{instance="a"}', values: 500x60}
   promql_expr_test:
   - expr: &fired |
-      count by (alertname, severity, resource) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+      count by (alertname, severity, resource, watched_cluster) (count_over_time(ALERTS{alertstate="firing"}[1h]))
     eval_time: 50m
     exp_samples: []
 
@@ -49,6 +49,25 @@ tests:
     - {labels: '{alertname="SteadwatchCacheStale", severity="critical"}', value: 1}
     - {labels: '{alertname="SteadwatchWatchesUnreliable", severity="warning"}', value: 1}
     - {labels: '{alertname="SteadwatchCallbackFailing", severity="warning", resource="pods"}', value: 1}
+
+- name: each alert names another cluster
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_informer_objects{instance="a", resource="foos"}', values: 10x60}
+  - {series: 'steadwatch_informer_stale{instance="a", resource="foos"}', values: 0x60}
+  - {series: 'steadwatch_informer_stale{instance="a", resource="foos", watched_cluster="west"}', values: 1x60}
+  - {series: 'steadwatch_informer_silent_watches_total{instance="a", resource="foos", watched_cluster="west"}', values: 0+0.25x60}
+  - {series: 'steadwatch_informer_forced_relists_total{instance="a", resource="foos", watched_cluster="west"}', values: 0x60}
+  - {series: 'steadwatch_informer_failed_objects{instance="a", resource="foos", watched_cluster="east"}', values: 1x60}
+  - {series: 'steadwatch_informer_undecodable_objects{instance="a", resource="foos", watched_cluster="east"}', values: 1x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchCacheStale", severity="critical", watched_cluster="west"}', value: 1}
+    - {labels: '{alertname="SteadwatchWatchesUnreliable", severity="warning", watched_cluster="west"}', value: 1}
+    - {labels: '{alertname="SteadwatchCallbackFailing", severity="warning", resource="foos", watched_cluster="east"}', value: 1}
+    - {labels: '{alertname="SteadwatchObjectsUndecodable", severity="warning", resource="foos", watched_cluster="east"}', value: 1}
 
 - name: the same faults under a manager get only its own alerts
   interval: 1m

@@ -16,33 +16,33 @@ spec:
     rules:
     - alert: SteadwatchObjectsUndecodable
       expr: |
-        max by (namespace, job, resource, watched_namespace) (
+        max by (namespace, job, resource, watched_cluster, watched_namespace) (
           steadwatch_informer_undecodable_objects unless on (job, instance) steadwatch_build_info) > 0
       for: 5m
       labels:
         severity: warning
         audience: platform
       annotations:
-        summary: "{{ $labels.job }} cannot decode {{ $value }} {{ $labels.resource }}, and does not reconcile them."
+        summary: "{{ $labels.job }} cannot decode {{ $value }} {{ $labels.resource }}{{ with $labels.watched_cluster }} in cluster {{ . }}{{ end }}, and does not reconcile them."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-undecodable.md
 
     # Any replica counts, because these metrics do not say which is the leader.
     - alert: SteadwatchCacheStale
       expr: |
-        count by (namespace, job, instance) (
+        count by (namespace, job, instance, watched_cluster) (
           steadwatch_informer_stale == 1 unless on (job, instance) steadwatch_build_info)
       for: 10m
       labels:
         severity: critical
         audience: platform
       annotations:
-        summary: "{{ $labels.job }}: {{ $value }} caches of {{ $labels.instance }} have been stale for 10 minutes."
+        summary: "{{ $labels.job }}: {{ $value }} caches of {{ $labels.instance }}{{ with $labels.watched_cluster }} for cluster {{ . }}{{ end }} have been stale for 10 minutes."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
 
     # One incident, such as a failover of a load balancer, costs each informer one or two.
     - alert: SteadwatchWatchesUnreliable
       expr: |
-        count by (namespace, job) (
+        count by (namespace, job, watched_cluster) (
           increase(steadwatch_informer_silent_watches_total[1h]) + increase(steadwatch_informer_forced_relists_total[1h]) > 5
           unless on (job, instance) steadwatch_build_info)
       for: 10m
@@ -50,17 +50,17 @@ spec:
         severity: warning
         audience: platform
       annotations:
-        summary: "{{ $labels.job }}: the watches of {{ $value }} informers keep going silent or missing changes, so it reacts late."
+        summary: "{{ $labels.job }}: the watches of {{ $value }} informers{{ with $labels.watched_cluster }} in cluster {{ . }}{{ end }} keep going silent or missing changes, so it reacts late."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/watches-unreliable.md
 
     - alert: SteadwatchCallbackFailing
       expr: |
-        max by (namespace, job, resource, watched_namespace) (
+        max by (namespace, job, resource, watched_cluster, watched_namespace) (
           steadwatch_informer_failed_objects unless on (job, instance) steadwatch_build_info) > 0
       for: 10m
       labels:
         severity: warning
         audience: platform
       annotations:
-        summary: "{{ $labels.job }}: an index function or event handler has failed for {{ $value }} {{ $labels.resource }}."
+        summary: "{{ $labels.job }}: an index function or event handler has failed for {{ $value }} {{ $labels.resource }}{{ with $labels.watched_cluster }} in cluster {{ . }}{{ end }}."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/callback-failing.md
