@@ -182,6 +182,13 @@ func (p *Proxy) Counts() Counts {
 	return p.counts
 }
 
+// OpenConnections returns the number of clients' connections that are open now.
+func (p *Proxy) OpenConnections() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.connections)
+}
+
 // AfterWrite sets a hook that is called for each request other than a GET that the API server has answered with success,
 // before the client has the response. If the hook returns true, the client gets a reset instead. Calls can be concurrent.
 //

@@ -1,0 +1,20 @@
+//go:build long
+
+package main
+
+import (
+	"testing"
+
+	"github.com/steadwatch/steadwatch/hack/faultproxy"
+)
+
+// The cluster accepts connections and requests, and answers none.
+func TestClusterFreezes(t *testing.T) {
+	testOutage(t, func(proxy *faultproxy.Proxy) func() error {
+		lift := proxy.Add(faultproxy.Rule{Freeze: true})
+		return func() error {
+			lift()
+			return nil
+		}
+	})
+}
