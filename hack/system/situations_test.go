@@ -53,7 +53,7 @@ func TestSituations(t *testing.T) {
 			(*fixture).crash,
 			[]string{
 				"blocked: pod web-",
-				"CrashLoopBackOff: back-off 5m0s (OOMKilled, exit code 137)\n",
+				"container app exits with code 137 (OOMKilled).\n",
 				"→ kubectl logs web-",
 				" -n $ns -c app --previous",
 			},

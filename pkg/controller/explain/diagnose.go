@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
@@ -192,31 +191,4 @@ func anyTrue(conditions []metav1.Condition, types ...string) bool {
 // readyCondition returns the Ready condition, or the zero value.
 func readyCondition(conditions []metav1.Condition) metav1.Condition {
 	return ptr.Deref(meta.FindStatusCondition(conditions, "Ready"), metav1.Condition{})
-}
-
-// diagnosePod says why a pod is not ready. There is no Verdict if time may help.
-func diagnosePod(p *corev1.Pod) diagnosis {
-	d := diagnosis{Stage: atPods, Since: p.CreationTimestamp.Time,
-		Do: fmt.Sprintf("kubectl describe pod %s -n %s", p.Name, p.Namespace)}
-	for _, c := range p.Status.Conditions {
-		switch {
-		case c.Status != corev1.ConditionFalse:
-		case c.Type == corev1.PodScheduled:
-			d.Verdict, d.Why = blocked, fmt.Sprintf("pod %s: %s", p.Name, c.Message)
-		case c.Type == corev1.PodReady && p.Status.Phase == corev1.PodRunning:
-			d.Why = strings.TrimSuffix(fmt.Sprintf("pod %s runs, but is not ready: %s", p.Name, c.Message), ": ")
-		}
-	}
-	for _, c := range append(p.Status.InitContainerStatuses, p.Status.ContainerStatuses...) {
-		waiting, last := c.State.Waiting, c.LastTerminationState.Terminated
-		if waiting == nil || waiting.Reason == "ContainerCreating" || waiting.Reason == "PodInitializing" {
-			continue
-		}
-		d.Verdict, d.Why = blocked, fmt.Sprintf("pod %s: %s: %s", p.Name, waiting.Reason, waiting.Message)
-		if last != nil {
-			d.Why += fmt.Sprintf(" (%s, exit code %d)", last.Reason, last.ExitCode)
-			d.Do = fmt.Sprintf("kubectl logs %s -n %s -c %s --previous", p.Name, p.Namespace, c.Name)
-		}
-	}
-	return d
 }

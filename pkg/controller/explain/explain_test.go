@@ -164,8 +164,21 @@ func TestExplainLooksForTheCauseInPods(t *testing.T) {
 			pods:       podList(pod("web-1", runningUnready)),
 			want: diagnosis{
 				Verdict: progressing, Stage: atPods,
-				Why: "pod web-1 runs, but is not ready: probe failed",
+				Why: "pod web-1: Running, and not ready. probe failed",
 				Do:  "kubectl describe pod web-1 -n prod",
+			},
+		},
+		{
+			name:       "a container that has crashed blocks before the kubelet reports a back-off",
+			conditions: rollingOut,
+			pods: podList(pod("web-1", corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
+				Name:  "app",
+				State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Reason: "Error", ExitCode: 1}},
+			}}})),
+			want: diagnosis{
+				Verdict: blocked, Stage: atPods,
+				Why: "pod web-1: container app exits with code 1 (Error).",
+				Do:  "kubectl logs web-1 -n prod -c app --previous",
 			},
 		},
 		{
@@ -174,7 +187,7 @@ func TestExplainLooksForTheCauseInPods(t *testing.T) {
 			pods:       podList(pod("web-1", runningUnready), pod("web-2", unschedulable), pod("web-3", runningUnready)),
 			want: diagnosis{
 				Verdict: blocked, Stage: atPods,
-				Why: "pod web-2: 0/3 nodes are available",
+				Why: "pod web-2: not scheduled: 0/3 nodes are available.",
 				Do:  "kubectl describe pod web-2 -n prod",
 			},
 		},
@@ -412,7 +425,7 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 ✓ queue       enqueued on the next event
 ✓ worker      not reconciled recently
 • status      Ready has been False for 0s
-? API server  access denied
+? API server  list pods: access denied
 
 → Fix the cause. The controller then continues by itself.
 `,

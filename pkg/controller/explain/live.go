@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/podstatus"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -116,21 +117,20 @@ func versionOf(o metav1.Object) string {
 	return o.GetResourceVersion()
 }
 
-// queryPods finds a pod that is not ready, if possible one that time will not help.
-func queryPods(ctx context.Context, kube kubernetes.Interface, live *unstructured.Unstructured) (found diagnosis, _ error) {
+// queryPods finds a pod that is not ready, if possible one that time will not help. There is no Verdict if it may.
+func queryPods(ctx context.Context, kube kubernetes.Interface, live *unstructured.Unstructured) (diagnosis, error) {
 	selector, _, _ := unstructured.NestedString(live.Object, "status", "selector")
 	if selector == "" {
 		return diagnosis{}, nil
 	}
-	options := metav1.ListOptions{LabelSelector: selector, Limit: 500}
-	pods, err := kube.CoreV1().Pods(live.GetNamespace()).List(ctx, options)
-	if err != nil {
+	problems, err := podstatus.Problems(ctx, kube.CoreV1().Pods(live.GetNamespace()), selector)
+	if len(problems) == 0 {
 		return diagnosis{}, err
 	}
-	for _, p := range pods.Items {
-		if d := diagnosePod(&p); d.Why != "" && found.Verdict == "" {
-			found = d
-		}
+	p := problems[0]
+	d := diagnosis{Stage: atPods, Why: p.String(), Do: p.Command, Since: p.Created}
+	if p.Failing {
+		d.Verdict = blocked
 	}
-	return found, nil
+	return d, nil
 }

@@ -1,0 +1,207 @@
+// Package podstatus says why the pods of a workload are not ready, for a condition or for explain.
+//
+// # Limits
+//
+// Only pods are read, not Events. A volume that cannot be mounted, or the output of a failed probe, shows only there:
+// a Problem then has the pod's state and the command that prints its Events. Only the first 500 pods are examined.
+package podstatus
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+)
+
+// Problem is why one pod is not ready. Summary and Detail quote untrusted text: pass them through status.Sanitize.
+type Problem struct {
+	// Summary is a sentence that starts with "pod NAME". It stays the same while the kubelet or the scheduler retries.
+	Summary string
+	// Detail is what the pod reports besides, if anything. It may change with each retry.
+	Detail string
+	// Command shows more. It contains only names that the API server has validated.
+	Command string
+	// Failing is false if the pod may just be slow to start.
+	Failing bool
+	// Created is when the pod was created.
+	Created time.Time
+}
+
+// String returns the Summary and the Detail.
+func (p Problem) String() string { return strings.TrimSpace(p.Summary + " " + p.Detail) }
+
+// Problems lists the pods that match a label selector, in one request, and returns the problems that matter most, oldest
+// pod first. Those of the latest ReplicaSet hide those of earlier ones, and then failing pods hide slow ones. Pods that
+// have ended or are being deleted do not count. The only error is that of the request.
+func Problems(ctx context.Context, client coreclient.PodInterface, selector string) ([]Problem, error) {
+	list, err := client.List(ctx, metav1.ListOptions{
+		LabelSelector: selector,
+		FieldSelector: "status.phase!=Failed,status.phase!=Succeeded",
+		Limit:         500,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list pods: %w", err)
+	}
+	pods := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return p.DeletionTimestamp != nil })
+	slices.SortFunc(pods, func(a, b corev1.Pod) int {
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+	})
+	problems := diagnoseAll(ofLatestReplicaSet(pods))
+	if len(problems) == 0 {
+		problems = diagnoseAll(pods)
+	}
+	return problems, nil
+}
+
+// ofLatestReplicaSet takes pods from old to new, and returns those of the ReplicaSet that appears last. The newest pod
+// would be a worse guide, because an earlier ReplicaSet replaces its evicted pods too.
+func ofLatestReplicaSet(pods []corev1.Pod) []corev1.Pod {
+	byHash, latest := map[string][]corev1.Pod{}, ""
+	for _, p := range pods {
+		hash := p.Labels[appsv1.DefaultDeploymentUniqueLabelKey]
+		if byHash[hash] == nil {
+			latest = hash
+		}
+		byHash[hash] = append(byHash[hash], p)
+	}
+	return byHash[latest]
+}
+
+// diagnoseAll returns the problems of the failing pods or, without any, those of the slow ones.
+func diagnoseAll(pods []corev1.Pod) []Problem {
+	var failing, slow []Problem
+	for _, pod := range pods {
+		p := diagnose(&pod)
+		if p.Summary == "" {
+			continue
+		}
+		p.Summary = fmt.Sprintf("pod %s: %s.", pod.Name, strings.TrimSuffix(p.Summary, "."))
+		p.Command = cmp.Or(p.Command, describe(&pod))
+		p.Created = pod.CreationTimestamp.Time
+		if p.Failing {
+			failing = append(failing, p)
+		} else {
+			slow = append(slow, p)
+		}
+	}
+	if len(failing) > 0 {
+		return failing
+	}
+	return slow
+}
+
+func describe(pod *corev1.Pod) string {
+	return fmt.Sprintf("kubectl describe pod %s -n %s", pod.Name, pod.Namespace)
+}
+
+// diagnose returns the zero Problem for a pod that is ready.
+func diagnose(pod *corev1.Pod) Problem {
+	scheduled, ready := condition(pod, corev1.PodScheduled), condition(pod, corev1.PodReady)
+	switch {
+	case ready.Status == corev1.ConditionTrue:
+		return Problem{}
+	case scheduled.Status == corev1.ConditionFalse:
+		return Problem{Summary: join(cmp.Or(scheduled.Reason, "not scheduled"), withoutNodeCounts(scheduled.Message)), Failing: true}
+	}
+	var slow Problem
+	for i, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		if c.Ready { // also an init container that has completed
+			continue
+		}
+		p := diagnoseContainer(pod, c, i < len(pod.Status.InitContainerStatuses))
+		if p.Failing {
+			return p
+		}
+		slow = cmp.Or(slow, p)
+	}
+	// No container is to blame before the kubelet's first report, with a readiness gate, or on a node that is lost.
+	return cmp.Or(slow, Problem{Summary: fmt.Sprintf("%s, and not ready", pod.Status.Phase), Detail: ready.Message})
+}
+
+// backoffReset is how long a container has to run until the kubelet forgets that it has crashed.
+const backoffReset = 10 * time.Minute
+
+// diagnoseContainer is for a container that is not ready.
+func diagnoseContainer(pod *corev1.Pod, c corev1.ContainerStatus, isInit bool) Problem {
+	name := "container " + c.Name
+	if isInit {
+		name = "init " + name
+	}
+	var waiting corev1.ContainerStateWaiting
+	if c.State.Waiting != nil {
+		waiting = *c.State.Waiting
+	}
+	starting := waiting.Reason == "" || waiting.Reason == "ContainerCreating" || waiting.Reason == "PodInitializing"
+	exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+	if c.State.Running != nil && time.Since(c.State.Running.StartedAt.Time) > backoffReset {
+		exit = nil
+	}
+
+	switch {
+	case waiting.Reason == "ErrImagePull", waiting.Reason == "ImagePullBackOff": // the two alternate
+		return Problem{Summary: fmt.Sprintf("%s cannot pull the image %s", name, c.Image),
+			Detail: join(waiting.Reason, waiting.Message), Failing: true}
+	case exit != nil && (starting || waiting.Reason == "CrashLoopBackOff" || waiting.Reason == "RunContainerError"):
+		// A crash loop goes through running, terminated and waiting. Only the exit is the same in all three.
+		p := Problem{Summary: fmt.Sprintf("%s exits with code %d (%s)", name, exit.ExitCode, exit.Reason),
+			Detail: exit.Message, Failing: true}
+		if exit.Reason == "OOMKilled" || !hasLivenessOrStartupProbe(pod, c.Name) {
+			p.Command = fmt.Sprintf("kubectl logs %s -n %s -c %s --previous", pod.Name, pod.Namespace, c.Name)
+		} else { // only Events say whether the kubelet has stopped it
+			p.Summary += ", by itself or after a failed liveness or startup probe"
+		}
+		return p
+	case waiting.Reason == "CreateContainerConfigError": // the message names a Secret or a key, and has nothing that varies
+		return Problem{Summary: join(name, waiting.Reason, waiting.Message), Failing: true}
+	case !starting:
+		return Problem{Summary: join(name, waiting.Reason), Detail: waiting.Message, Failing: true}
+	case c.State.Running != nil && isInit:
+		return Problem{Summary: name + " is still running"}
+	case c.State.Running != nil:
+		return Problem{Summary: name + " runs, but has not passed its readiness or startup probe"}
+	}
+	return Problem{Summary: fmt.Sprintf("%s has not started (%s), and may be waiting for a volume, its image or the network",
+		name, waiting.Reason)}
+}
+
+func hasLivenessOrStartupProbe(pod *corev1.Pod, container string) bool {
+	return slices.ContainsFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool {
+		return c.Name == container && (c.LivenessProbe != nil || c.StartupProbe != nil)
+	})
+}
+
+// withoutNodeCounts reduces the scheduler's "0/3 nodes are available: 1 Insufficient memory, 2 Insufficient cpu. preemption: ..."
+// to its reasons, since the counts change whenever a node comes or goes. It returns any other message as it is.
+func withoutNodeCounts(message string) string {
+	_, counted, found := strings.Cut(message, " nodes are available: ")
+	if !found {
+		return message
+	}
+	counted, _, _ = strings.Cut(counted, ". ")
+	var reasons []string
+	for reason := range strings.SplitSeq(strings.TrimSuffix(counted, "."), ", ") {
+		reasons = append(reasons, strings.TrimLeft(reason, "0123456789 "))
+	}
+	slices.Sort(reasons) // the scheduler sorts them by their counts
+	return strings.Join(reasons, ", ")
+}
+
+// condition returns the zero value if the pod has none of that type.
+func condition(pod *corev1.Pod, conditionType corev1.PodConditionType) corev1.PodCondition {
+	for _, c := range pod.Status.Conditions {
+		if c.Type == conditionType {
+			return c
+		}
+	}
+	return corev1.PodCondition{}
+}
+
+// join puts colons between parts, of which the last may be empty.
+func join(parts ...string) string { return strings.TrimSuffix(strings.Join(parts, ": "), ": ") }

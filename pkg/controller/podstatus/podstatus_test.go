@@ -1,0 +1,101 @@
+package podstatus
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+	"sigs.k8s.io/yaml"
+)
+
+func problemsOf(t *testing.T, pods ...corev1.Pod) []Problem {
+	t.Helper()
+	problems, err := Problems(t.Context(), fake.NewSimpleClientset(&corev1.PodList{Items: pods}).CoreV1().Pods("prod"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return problems
+}
+
+func TestSummaryStaysTheSameWhileACauseLasts(t *testing.T) {
+	var causes []struct {
+		Name, Want string
+		Logs       string // the container whose logs the Command prints, if any
+		Failing    bool
+		Spec       corev1.PodSpec
+		Statuses   []corev1.PodStatus
+	}
+	data, err := os.ReadFile("testdata/causes.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := yaml.UnmarshalStrict(data, &causes); err != nil {
+		t.Fatal(err)
+	}
+	for _, cause := range causes {
+		t.Run(cause.Name, func(t *testing.T) {
+			want := Problem{Summary: "pod web-1: " + cause.Want, Command: "kubectl describe pod web-1 -n prod", Failing: cause.Failing}
+			if cause.Logs != "" {
+				want.Command = "kubectl logs web-1 -n prod -c " + cause.Logs + " --previous"
+			}
+			for i, status := range cause.Statuses {
+				pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web-1"}, Spec: cause.Spec, Status: status}
+				got := problemsOf(t, pod)
+				for i := range got {
+					got[i].Detail = ""
+				}
+				if diff := cmp.Diff([]Problem{want}, got); diff != "" {
+					t.Errorf("status %d (-want +got):\n%s", i, diff)
+				}
+			}
+		})
+	}
+}
+
+func TestProblemsPicksThePodsThatMatter(t *testing.T) {
+	// A pod's name is its ReplicaSet and its state. They are listed in the order of their creation.
+	for name, test := range map[string]struct{ pods, want []string }{
+		"all are ready":                         {pods: []string{"v1-ready"}},
+		"a pod that is deleted":                 {pods: []string{"v1-deleted"}},
+		"failing pods hide slow ones":           {[]string{"v1-slow", "v1-failing"}, []string{"v1-failing"}},
+		"oldest first":                          {[]string{"v1-slow-b", "v1-slow-a"}, []string{"v1-slow-b", "v1-slow-a"}},
+		"a fix is rolling out":                  {[]string{"v1-failing", "v2-slow"}, []string{"v2-slow"}},
+		"the old ReplicaSet has replaced a pod": {[]string{"v1-ready", "v2-failing", "v1-slow"}, []string{"v2-failing"}},
+		"only an old pod has a problem":         {[]string{"v1-failing", "v2-ready"}, []string{"v1-failing"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var pods []corev1.Pod
+			for i, name := range test.pods {
+				parts := strings.Split(name, "-")
+				pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+					Namespace: "prod", Name: name, CreationTimestamp: metav1.NewTime(time.Unix(int64(i), 0)),
+					Labels: map[string]string{appsv1.DefaultDeploymentUniqueLabelKey: parts[0]},
+				}}
+				switch parts[1] {
+				case "ready":
+					pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+				case "failing":
+					pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse}}
+				case "deleted":
+					pod.DeletionTimestamp = new(metav1.Now())
+				}
+				pods = append(pods, pod)
+			}
+			var got []string
+			for _, p := range problemsOf(t, pods...) {
+				name, _, _ := strings.Cut(strings.TrimPrefix(p.Summary, "pod "), ":")
+				got = append(got, name)
+			}
+			if !slices.Equal(got, test.want) {
+				t.Errorf("got the pods %q, want %q", got, test.want)
+			}
+		})
+	}
+}
