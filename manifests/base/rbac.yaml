@@ -37,7 +37,7 @@ rules:
 - apiGroups: [""]
   resources: [events]
   verbs: [create, patch]
-# For /debug/explain alone, to say why a pod does not start.
+# To say why a pod does not run, and to see a drain end on Kubernetes 1.33. Pods are not watched.
 - apiGroups: [""]
   resources: [pods]
   verbs: [list]

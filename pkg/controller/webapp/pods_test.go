@@ -1,0 +1,272 @@
+package webapp
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	kubefake "k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/fake"
+)
+
+// Statuses of a Deployment at generation 1 that wants one pod.
+var (
+	unobserved  = appsv1.DeploymentStatus{}
+	unavailable = appsv1.DeploymentStatus{ObservedGeneration: 1, Replicas: 1, UpdatedReplicas: 1}
+	available   = appsv1.DeploymentStatus{ObservedGeneration: 1, Replicas: 1, UpdatedReplicas: 1, AvailableReplicas: 1}
+)
+
+// podFixture runs the last two steps of Reconcile on a real queue, in a synctest bubble.
+type podFixture struct {
+	*testing.T
+	events *record.FakeRecorder
+	queue  *controller.Queue
+	stop   func()
+
+	mu          sync.Mutex
+	apps        map[string]*v1alpha1.WebApp
+	deployments map[string]appsv1.DeploymentStatus
+	pods        []corev1.Pod // of every WebApp
+	listErr     error
+	lists       []time.Time
+	writes      int
+}
+
+func newPodFixture(t *testing.T) *podFixture {
+	f := &podFixture{T: t, events: record.NewFakeRecorder(2000),
+		apps: map[string]*v1alpha1.WebApp{}, deployments: map[string]appsv1.DeploymentStatus{}}
+	f.start()
+	t.Cleanup(func() { f.stop() })
+	return f
+}
+
+func (f *podFixture) start() {
+	kube, client := &kubefake.Clientset{}, &fake.Clientset{}
+	kube.AddReactor("list", "pods", func(action clienttesting.Action) (bool, runtime.Object, error) {
+		f.lists = append(f.lists, time.Now())
+		name, _ := action.(clienttesting.ListAction).GetListRestrictions().Labels.RequiresExactMatch(webAppLabel)
+		list := (&corev1.PodList{Items: f.pods}).DeepCopy()
+		for i := range list.Items {
+			list.Items[i].Labels = selector(name)
+		}
+		return true, list, f.listErr
+	})
+	client.AddReactor("update", "webapps", func(action clienttesting.Action) (bool, runtime.Object, error) {
+		app := action.(clienttesting.UpdateAction).GetObject().(*v1alpha1.WebApp)
+		f.apps[app.Name] = app
+		f.writes++
+		return true, app, nil
+	})
+	c := &Controller{kube: kube, client: client, events: f.events, podChecks: newPodChecks()}
+	reconcile := func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+		f.mu.Lock() // for the reactors too
+		defer f.mu.Unlock()
+		start, app := time.Now(), f.apps[key.Name]
+		d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: new(int32(1))}, Status: f.deployments[key.Name]}
+		d.Generation = 1
+		result := c.checkPods(ctx, app, d)
+		if took := time.Since(start); took > 0 {
+			f.Errorf("checkPods held a worker for %s, want it not to wait", took)
+		}
+		return result, c.updateStatus(ctx, app, d, status.State{}, nil)
+	}
+	queue := controller.NewQueue("", controller.Options{Workers: 1})
+	for _, app := range f.apps {
+		queue.Add(cache.MetaObjectToName(app))
+	}
+	ctx, cancel := context.WithCancel(f.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = queue.Run(ctx, reconcile) }) // it fails only for an unknown index
+	f.queue, f.stop = queue, func() { cancel(); running.Wait() }
+}
+
+// setDeployment also creates the WebApp.
+func (f *podFixture) setDeployment(name string, s appsv1.DeploymentStatus) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.apps[name] == nil {
+		f.apps[name] = &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name}}
+	}
+	f.deployments[name] = s
+	f.queue.Add(cache.NewObjectName("prod", name))
+}
+
+func (f *podFixture) setPods(listErr error, pods ...corev1.Pod) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.pods, f.listErr = pods, listErr
+}
+
+// pass lets time pass, and returns the requests that were made since its last call.
+func (f *podFixture) pass(d time.Duration) (lists []time.Time, writes int) {
+	time.Sleep(d)
+	synctest.Wait()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	lists, writes, f.lists, f.writes = f.lists, f.writes, nil, 0
+	return lists, writes
+}
+
+// expectReady checks how "Reason: message" of the condition Ready begins.
+func (f *podFixture) expectReady(name, want string) {
+	f.Helper()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	ready := meta.FindStatusCondition(f.apps[name].Status.Conditions, "Ready")
+	if got := ready.Reason + ": " + ready.Message; !strings.HasPrefix(got, want) {
+		f.Fatalf("%s: got %q, want it to begin with %q", name, got, want)
+	}
+}
+
+func (f *podFixture) expectEvent(want string) {
+	f.Helper()
+	if n := len(f.events.Events); n != 1 {
+		f.Fatalf("got %d Events, want 1", n)
+	}
+	if got := <-f.events.Events; !strings.HasPrefix(got, want) {
+		f.Errorf("got the Event %q, want it to begin with %q", got, want)
+	}
+}
+
+// podWith returns a new pod whose container has these fields in its status.
+func podWith(name, container string) corev1.Pod {
+	return corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name, CreationTimestamp: metav1.Now()},
+		Status:     parse[corev1.PodStatus](`containerStatuses: [{name: app, image: web, ` + container + `}]`),
+	}
+}
+
+const (
+	crashed    = `state: {terminated: {reason: Error, exitCode: 1, message: "at 12:00\e[2J"}}`
+	backingOff = `restartCount: 5, lastState: {terminated: {reason: Error, exitCode: 1, message: "at 12:05"}}, ` +
+		`state: {waiting: {reason: CrashLoopBackOff, message: back-off 5m}}`
+)
+
+func TestCauseIsWrittenOnlyWhenItChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newPodFixture(t)
+		f.setPods(nil, podWith("web-b", crashed))
+		f.setDeployment("web", unavailable)
+		f.pass(time.Minute)
+		const cause = `pod web-b: container app exits with code 1 (Error). at 12:00\x1b[2J. For more: kubectl logs web-b -n prod`
+		f.expectReady("web", "PodNotReady: "+cause)
+		f.expectEvent("Warning PodNotReady " + cause)
+
+		for _, step := range []struct {
+			name string
+			do   func()
+		}{
+			{"a back-off", func() { f.setPods(nil, podWith("web-b", backingOff)) }},
+			{"another pod is listed first", func() { f.setPods(nil, podWith("web-a", crashed), podWith("web-b", crashed)) }},
+			{"a restart of the controller", func() { f.stop(); f.start() }},
+			{"a list that fails", func() { f.setPods(errUnavailable) }},
+		} {
+			step.do()
+			if lists, writes := f.pass(time.Minute); len(lists) == 0 || len(lists) > 4 || writes > 0 {
+				t.Errorf("%s: got %d lists and %d writes in a minute, want 1 to 4 and none", step.name, len(lists), writes)
+			}
+		}
+
+		f.setPods(nil, podWith("web-b", `state: {waiting: {reason: ErrImagePull}}`))
+		f.pass(time.Minute)
+		f.expectEvent("Warning PodNotReady pod web-b: container app cannot pull")
+
+		late := unavailable
+		late.Conditions = []appsv1.DeploymentCondition{{Type: "Progressing", Status: "False", Reason: "ProgressDeadlineExceeded"}}
+		f.setDeployment("web", late)
+		f.pass(0)
+		f.expectEvent("Warning ProgressDeadlineExceeded pod web-b: container app cannot pull")
+
+		f.setDeployment("web", unobserved) // a fix
+		f.pass(0)
+		f.setDeployment("web", unavailable)
+		f.pass(0)
+		f.expectReady("web", "RollingOut")
+	})
+}
+
+func TestPodsAreNotListedWithoutNeed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newPodFixture(t)
+		f.setDeployment("healthy", available)
+		f.setDeployment("no-deployment-controller", unobserved)
+		f.setDeployment("new", unavailable)
+		lists, _ := f.pass(firstCheckDelay - time.Second)
+		f.setDeployment("new", available)
+		if later, _ := f.pass(time.Hour); len(lists)+len(later) > 0 {
+			t.Errorf("got lists at %v and %v, want none", lists, later)
+		}
+	})
+}
+
+func TestSlowPodIsNamedOnlyAfterItHadTimeToStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newPodFixture(t)
+		f.setDeployment("web", unavailable)
+		f.pass(firstCheckDelay - time.Second)
+		f.setPods(nil, podWith("web-a", `state: {waiting: {reason: ContainerCreating}}`))
+		f.pass(time.Second)
+		f.expectReady("web", "RollingOut")
+		f.pass(2 * minCheckInterval)
+		f.expectReady("web", "PodNotReady: pod web-a: container app has not started")
+	})
+}
+
+func TestThousandFailingWebAppsStayWithinTheRateLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newPodFixture(t)
+		pass := func(d time.Duration) (lists []time.Time, writes int) {
+			t.Helper()
+			lists, writes = f.pass(d)
+			for i := 5; i < len(lists); i++ {
+				if span := lists[i].Sub(lists[i-5]); span < time.Second {
+					t.Fatalf("got 6 lists in %s, want at most 5 a second", span)
+				}
+			}
+			return lists, writes
+		}
+		expectNewcomerIsNamed := func(name string) {
+			t.Helper()
+			f.setDeployment(name, unavailable)
+			_, writes := pass(time.Minute)
+			f.expectReady(name, "PodNotReady")
+			if writes != 2 {
+				t.Errorf("%s: got %d writes, want only its own 2", name, writes)
+			}
+		}
+		f.setPods(nil, podWith("web-a", crashed))
+		for i := range 1000 {
+			f.setDeployment(fmt.Sprint("web", i), unavailable)
+		}
+		pass(10 * time.Minute)
+		for i := range 1000 {
+			f.expectReady(fmt.Sprint("web", i), "PodNotReady")
+		}
+
+		f.setPods(nil, podWith("web-a", backingOff))
+		expectNewcomerIsNamed("newcomer")
+		if lists, writes := pass(15 * time.Minute); len(lists) < 1000 || writes > 0 {
+			t.Errorf("got %d lists and %d writes, want at least 1000 and none", len(lists), writes)
+		}
+
+		f.stop()
+		f.start()
+		expectNewcomerIsNamed("newcomer-after-restart")
+	})
+}
