@@ -62,6 +62,9 @@ func TestOnlyFaultsAreCountedAndLogged(t *testing.T) {
 		"a watch that gets no response": {
 			fault: func(s *fakeServer) {
 				s.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+					if kindOf(r) != watchRequest {
+						return false
+					}
 					s.intercept(nil)
 					<-r.Context().Done()
 					return true

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -38,8 +39,9 @@ type Watch struct {
 	start     time.Time
 	delivered atomic.Bool
 
-	connection *Connection
-	idle       *idleTimer
+	connection   *Connection
+	idle         *idleTimer
+	closedBefore *net.Conn // the Connection's silentConn at the start
 }
 
 // Watch opens a watch, which the API server is asked to end just before the idle timeout. So even the watch of a quiet
@@ -52,7 +54,7 @@ func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout tim
 	o.Watch, o.TimeoutSeconds = true, new(timeoutSeconds(idleTimeout))
 	for delay := baseRetryDelay; delay <= maxRetryDelay; delay *= 2 {
 		requestCtx, idle := startIdleTimer(ctx, idleTimeout, c.Connection.closeSilent)
-		w := &Watch{start: time.Now(), connection: c.Connection, idle: idle}
+		w := &Watch{start: time.Now(), connection: c.Connection, idle: idle, closedBefore: c.Connection.silentConn.Load()}
 		body, err := idle.guard(c.get(requestCtx, o))
 		if err == nil {
 			w.body, w.reader = body, bufio.NewReader(watchBody{body})
@@ -97,8 +99,9 @@ func (w *Watch) Close() (worked bool) {
 }
 
 // WasSilent reports whether the idle timeout has ended the watch. It is also true if that of another watch has closed their
-// connection, before this one could tell.
+// connection, before this one could tell. It is false for a watch that began afterwards: Go hands a closed connection out until
+// it has noticed.
 func (w *Watch) WasSilent() bool {
 	own, silent := w.idle.conn.Load(), w.connection.silentConn.Load()
-	return w.idle.expired.Load() || own != nil && silent != nil && *own == *silent
+	return w.idle.expired.Load() || own != nil && silent != w.closedBefore && silent != nil && *own == *silent
 }
