@@ -1,0 +1,284 @@
+package system
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/hack/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// Controllers that come and go leave nothing behind, and do not disturb one that shares an informer with them.
+//
+// It measures the whole process, so it is not parallel.
+func TestControllersComeAndGo(t *testing.T) {
+	const rounds, atOnce = 200, 5 // a round mostly waits
+	f := newFixture(t, sharedCluster(t))
+	counter := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "counter"}, Data: map[string]string{"n": "0"}}
+	_, err := f.configMaps().Create(t.Context(), counter, metav1.CreateOptions{})
+	f.must(err)
+
+	// Two timers of Go's HTTP/2 client keep a closed connection in the heap, for 30 and 90 seconds. Shorten one, and stop the other.
+	t.Setenv("HTTP2_READ_IDLE_TIMEOUT_SECONDS", "1")
+	config := f.control.Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		if transport, ok := next.(*http.Transport); ok {
+			transport.IdleConnTimeout = 0 // so it also closes no connection that an informer has left open
+		}
+		return next
+	})
+
+	var connections, lists, events atomic.Int64
+	config.Wrap(interceptor(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+		query := r.URL.Query()
+		isCheck := strings.Contains(r.Header.Get("Accept"), "PartialObjectMetadata") // probes and consistency checks
+		if strings.HasSuffix(r.URL.Path, "/configmaps") && !isCheck && (!query.Has("watch") || query.Has("sendInitialEvents")) {
+			lists.Add(1)
+		}
+		return next.RoundTrip(r)
+	}).wrap)
+	config.Dial = countingDialer(&connections)
+	m := f.newBareManager(config)
+	permanent := func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		shared := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{})
+		shared.AddEventHandler(queue.EnqueueSelf())
+		count := func(o any) {
+			f.check("the next event of the permanent controller", equal(o.(*corev1.ConfigMap).Data["n"], fmt.Sprint(events.Add(1)-1)))
+		}
+		shared.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: count, UpdateFunc: func(_, o any) { count(o) }})
+		return shared, func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }
+	}
+	f.must(m.Add(t.Context(), "permanent", controller.Options{}, permanent))
+	f.runManager(m)
+	poll.Eventually(t, "the first event", func() error { return equal(events.Load(), 1) })
+	listsBefore, connectionsBefore := lists.Load(), connections.Load()
+	if listsBefore == 0 || connectionsBefore == 0 {
+		t.Fatalf("got %d lists and %d connections, want the test to see both", listsBefore, connectionsBefore)
+	}
+
+	var written int64
+	play := func(from, to int) {
+		for round := from; round < to; round += atOnce {
+			var writer sync.WaitGroup
+			writer.Go(func() { // while these controllers start and the previous ones stop
+				for range atOnce {
+					written++
+					patch := fmt.Appendf(nil, `{"data": {"n": "%d"}}`, written)
+					_, err := f.configMaps().Patch(t.Context(), "counter", types.MergePatchType, patch, metav1.PatchOptions{})
+					f.check("write", err)
+				}
+			})
+			results := make(chan error, atOnce)
+			for n := range atOnce {
+				f.check("Add", addUntilReconciled(t.Context(), m, "round-"+strconv.Itoa(round+n), results))
+			}
+			writer.Wait()
+			poll.Eventually(t, "a reconcile of each controller", func() error { return equal(len(results), atOnce) })
+			for range atOnce {
+				f.must(<-results)
+			}
+		}
+		poll.Eventually(t, "the events of all writes", func() error { return equal(events.Load(), written+1) })
+		poll.Eventually(t, "the connections to close", func() error { return equal(connections.Load(), connectionsBefore) })
+		poll.Eventually(t, "the rounds to leave the metrics", func() error {
+			return equal(regexp.MustCompile(`.*("round-|"secrets").*`).FindString(serve(m.MetricsHandler(), "/").Body.String()), "")
+		})
+	}
+
+	play(0, atOnce) // what is allocated on first use is no leak
+	series, goroutines, heap := metricSeries(m), runtime.NumGoroutine(), liveHeap()
+	play(atOnce, atOnce+rounds)
+	poll.Eventually(t, "the process to return to where it was", func() error {
+		if got := metricSeries(m); !got.Equal(series) {
+			return fmt.Errorf("got a difference of the series %q, want none", sets.List(got.SymmetricDifference(series)))
+		}
+		if got := runtime.NumGoroutine(); got > goroutines { // those of earlier tests may have ended
+			return fmt.Errorf("got %d goroutines, want at most %d", got, goroutines)
+		}
+		if got := liveHeap(); got > heap+heap/10 {
+			return fmt.Errorf("got a heap of %d bytes, want at most 10%% more than %d", got, heap)
+		}
+		return nil
+	})
+	t.Logf("goroutines: %d, then %d; heap: %d, then %d bytes", goroutines, runtime.NumGoroutine(), heap, liveHeap())
+	f.check("lists of the shared informer", equal(lists.Load(), listsBefore))
+}
+
+// addUntilReconciled adds a controller with an index on the shared ConfigMaps and an informer of its own. Its first reconcile
+// stops it, and reports whether the index works.
+func addUntilReconciled(ctx context.Context, m *manager.Manager, name string, result chan<- error) error {
+	ctx, stop := context.WithCancel(ctx)
+	ballast := make([]byte, 256<<10) // so that an index function that is kept shows in the heap
+	index := func(any) ([]string, error) {
+		runtime.KeepAlive(ballast)
+		return []string{name}, nil
+	}
+	var once sync.Once
+	setUp := func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		shared := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{})
+		own := informer.Namespaced[*corev1.Secret](scope, secretResource, informer.Options{LabelSelector: name})
+		indexErr := shared.GetIndexer().AddIndexers(cache.Indexers{name: index})
+		shared.AddEventHandler(queue.EnqueueSelf())
+		own.AddEventHandler(queue.EnqueueSelf())
+		return shared, func(context.Context, cache.ObjectName) (controller.Result, error) {
+			once.Do(func() {
+				found, err := shared.GetIndexer().ByIndex(name, name)
+				stop()
+				result <- errors.Join(indexErr, err, equal(len(found), 1))
+			})
+			return controller.Result{}, nil
+		}
+	}
+	return m.Add(ctx, name, controller.Options{}, setUp)
+}
+
+const serviceReader = `
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: reader, namespace: NAMESPACE}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: reader, namespace: NAMESPACE}
+rules: [{apiGroups: [""], resources: [configmaps, services], verbs: [list, watch]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: reader, namespace: NAMESPACE}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: reader}
+subjects: [{kind: ServiceAccount, name: reader, namespace: NAMESPACE}]
+`
+
+// An informer that a reconcile requests, and that RBAC forbids, holds up neither other objects nor /readyz.
+func TestForbiddenKindHoldsUpOnlyItsObject(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	rbac := strings.ReplaceAll(serviceReader, "NAMESPACE", f.ns)
+	f.must(f.control.Apply(t.Context(), []byte(rbac)))
+	config, err := f.control.ServiceAccountConfig(t.Context(), f.ns, "reader")
+	f.must(err)
+	m := f.newBareManager(config)
+
+	var outcomes sync.Map // of the latest reconcile, by name
+	setUp := func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		primary := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{})
+		primary.AddEventHandler(queue.EnqueueSelf())
+		return primary, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+			resource := corev1.SchemeGroupVersion.WithResource(key.Name)
+			_, err := informer.Namespaced[*metav1.PartialObjectMetadata](scope, resource, informer.Options{}).List(key.Namespace, nil)
+			outcomes.Store(key.Name, fmt.Sprint("error: ", err))
+			return controller.Result{}, err
+		}
+	}
+	f.must(m.Add(t.Context(), "x", controller.Options{Workers: 1}, setUp))
+	f.runManager(m)
+	create := func(resource string) { // each ConfigMap is named after the resource that its reconcile lists
+		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: resource}}
+		_, err := f.configMaps().Create(t.Context(), object, metav1.CreateOptions{})
+		f.must(err)
+	}
+	waitForOutcome := func(name, want string) {
+		poll.Eventually(t, "the reconcile of "+name, func() error {
+			got, _ := outcomes.Load(name)
+			return contains(fmt.Sprint(got), want)
+		})
+	}
+
+	create("secrets")
+	waitForOutcome("secrets", "secrets is forbidden")
+	create("services")
+	waitForOutcome("services", "error: <nil>")
+	f.check("/readyz", equal(serve(m.HealthHandler(), "/readyz").Code, http.StatusOK))
+	f.check("metrics", contains(serve(m.MetricsHandler(), "/").Body.String(),
+		`steadwatch_informer_stale{resource="secrets",watched_namespace="`+f.ns+`"} 1`))
+
+	f.must(f.control.Apply(t.Context(), []byte(strings.Replace(rbac, "services", "services, secrets", 1))))
+	waitForOutcome("secrets", "error: <nil>")
+}
+
+var secretResource = corev1.SchemeGroupVersion.WithResource("secrets")
+
+// newBareManager returns a Manager for the fixture's namespace, without Leases and servers.
+func (f *fixture) newBareManager(config *rest.Config) *manager.Manager {
+	f.Helper()
+	m, err := manager.New(&manager.Options{
+		Name: "platform", Config: config, Namespaces: []string{f.ns}, DisableLeaderElection: true, DisableCanary: true,
+	})
+	f.must(err)
+	return m
+}
+
+// runManager runs m until the test ends.
+func (f *fixture) runManager(m *manager.Manager) {
+	result := make(chan error, 1)
+	go func() { result <- m.Run(f.Context()) }()
+	f.Cleanup(func() { f.check("Run", <-result) })
+}
+
+func serve(handler http.Handler, path string) *httptest.ResponseRecorder {
+	response := httptest.NewRecorder()
+	handler.ServeHTTP(response, httptest.NewRequest(http.MethodGet, path, nil))
+	return response
+}
+
+// metricSeries returns the name and labels of each series. It omits the one that counts requests without a response, which appears
+// whenever an informer first stops during a request.
+func metricSeries(m *manager.Manager) sets.Set[string] {
+	series := sets.New[string]()
+	for line := range strings.Lines(serve(m.MetricsHandler(), "/").Body.String()) {
+		if !strings.HasPrefix(line, "#") && !strings.HasPrefix(line, `rest_client_requests_total{code="<error>"`) {
+			series.Insert(line[:strings.LastIndex(line, " ")])
+		}
+	}
+	return series
+}
+
+func liveHeap() uint64 {
+	runtime.GC()
+	runtime.GC() // a sync.Pool survives the first
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return stats.HeapAlloc
+}
+
+// countingDialer returns a function for rest.Config.Dial that keeps count of the open connections.
+func countingDialer(open *atomic.Int64) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		open.Add(1)
+		return &countedConn{Conn: conn, onClose: sync.OnceFunc(func() { open.Add(-1) })}, nil
+	}
+}
+
+type countedConn struct {
+	net.Conn
+	onClose func()
+}
+
+func (c *countedConn) Close() error {
+	c.onClose()
+	return c.Conn.Close()
+}
