@@ -241,12 +241,11 @@ func serve(handler http.Handler, path string) *httptest.ResponseRecorder {
 	return response
 }
 
-// metricSeries returns the name and labels of each series. It omits the one that counts requests without a response, which appears
-// whenever an informer first stops during a request.
+// metricSeries returns the names and labels of all series.
 func metricSeries(m *manager.Manager) sets.Set[string] {
 	series := sets.New[string]()
 	for line := range strings.Lines(serve(m.MetricsHandler(), "/").Body.String()) {
-		if !strings.HasPrefix(line, "#") && !strings.HasPrefix(line, `rest_client_requests_total{code="<error>"`) {
+		if !strings.HasPrefix(line, "#") {
 			series.Insert(line[:strings.LastIndex(line, " ")])
 		}
 	}
