@@ -13,7 +13,6 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/lru"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
-	"sigs.k8s.io/structured-merge-diff/v6/value"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -73,15 +72,25 @@ func missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, cur
 	if mayBeFreeForm(desired.GroupVersionKind().Group) {
 		live = contentOf(current)
 	}
-	missing := slices.DeleteFunc(missingBelow(owned, desired.Object, live), untracked.Has)
-	if len(missing) > 0 {
-		leaves := managedFields(current, func(metav1.ManagedFieldsEntry) bool { return true }).Leaves()
-		missing = slices.DeleteFunc(missing, func(path fieldpath.Path) bool {
-			return hasNothingToOwn(valueAt(desired.Object, path), path, leaves)
-		})
+	candidates := slices.DeleteFunc(missingBelow(owned, desired.Object, live), func(f configuredField) bool { return untracked.Has(f.path) })
+	if len(candidates) == 0 {
+		return nil
+	}
+	var missing []fieldpath.Path
+	leaves := managedFields(current, func(metav1.ManagedFieldsEntry) bool { return true }).Leaves()
+	for _, field := range candidates {
+		if !hasNothingToOwn(field.value, field.path, leaves) {
+			missing = append(missing, field.path)
+		}
 	}
 	slices.SortFunc(missing, fieldpath.Path.Compare)
 	return missing
+}
+
+// configuredField is a part of a configuration.
+type configuredField struct {
+	path  fieldpath.Path
+	value any
 }
 
 // mayBeFreeForm reports whether a group can be one of custom resources. The values of built-in kinds must not be compared,
@@ -118,31 +127,19 @@ func hasNothingToOwn(desired any, path fieldpath.Path, leaves *fieldpath.Set) bo
 	}
 }
 
-// valueAt returns the part of content that path selects, or nil.
-func valueAt(content any, path fieldpath.Path) any {
-	for _, element := range path {
-		if fields, isMap := content.(map[string]any); isMap && element.FieldName != nil {
-			content = fields[*element.FieldName]
-		} else {
-			content = itemFor(element, content)
-		}
-	}
-	return content
-}
-
 // missingBelow is missingFields for the members of one map or list. live is its current value, or nil if unknown.
-func missingBelow(owned *fieldpath.Set, desired, live any) (missing []fieldpath.Path) {
+func missingBelow(owned *fieldpath.Set, desired, live any) (missing []configuredField) {
 	check := func(element fieldpath.PathElement, desired, live any) {
 		if below, found := owned.Children.Get(element); found {
-			for _, path := range missingBelow(below, desired, live) {
-				missing = append(missing, append(fieldpath.Path{element}, path...))
+			for _, field := range missingBelow(below, desired, live) {
+				missing = append(missing, configuredField{append(fieldpath.Path{element}, field.path...), field.value})
 			}
 			return
 		}
 		// A free-form map that has lost all its keys looks like an atomic map that is intact. Only its value tells.
 		_, isMap := desired.(map[string]any)
 		if !owned.Members.Has(element) || isMap && live != nil && !equalButForDefaults(desired, live) {
-			missing = append(missing, fieldpath.Path{element})
+			missing = append(missing, configuredField{fieldpath.Path{element}, desired})
 		}
 	}
 	switch desired := desired.(type) {
@@ -152,9 +149,18 @@ func missingBelow(owned *fieldpath.Set, desired, live any) (missing []fieldpath.
 			check(fieldpath.PathElement{FieldName: &name}, field, liveFields[name])
 		}
 	case []any:
+		index := newListIndex(owned)
+		liveItems, _ := live.([]any)
+		liveByElement := map[*fieldpath.PathElement]any{}
+		for _, item := range slices.Backward(liveItems) { // of duplicates, the first one counts
+			liveByElement[index.elementFor(item)] = item
+		}
 		for i, item := range desired {
-			element := elementFor(owned, item, i)
-			check(element, item, itemFor(element, live))
+			if element := index.elementFor(item); element != nil {
+				check(*element, item, liveByElement[element])
+			} else {
+				check(fieldpath.PathElement{Index: &i}, item, nil)
+			}
 		}
 	}
 	return missing
@@ -181,37 +187,6 @@ func equalButForDefaults(desired, live any) bool {
 	default:
 		return desired == live
 	}
-}
-
-// elementFor returns the path element under which a list item is owned, or else one with its index.
-func elementFor(owned *fieldpath.Set, item any, index int) fieldpath.PathElement {
-	for element := range owned.Members.All() {
-		if selects(element, item) {
-			return element
-		}
-	}
-	return fieldpath.PathElement{Index: &index}
-}
-
-// itemFor returns the item of a list that element selects, or nil.
-func itemFor(element fieldpath.PathElement, list any) any {
-	items, _ := list.([]any)
-	if i := slices.IndexFunc(items, func(item any) bool { return selects(element, item) }); i >= 0 {
-		return items[i]
-	}
-	return nil
-}
-
-// selects reports whether an element such as [name="app"] identifies a list item. The item may omit a key that has a
-// default, such as the protocol of a port.
-func selects(element fieldpath.PathElement, item any) bool {
-	if element.Key == nil {
-		return element.Value != nil && value.Equals(*element.Value, value.NewValueInterface(item))
-	}
-	fields, _ := item.(map[string]any)
-	return !slices.ContainsFunc(*element.Key, func(key value.Field) bool {
-		return fields[key.Name] != nil && !value.Equals(key.Value, value.NewValueInterface(fields[key.Name]))
-	})
 }
 
 // TrimMetadata drops the annotations and managedFields that Apply does not read. Call it from the Transform of a child
