@@ -24,13 +24,11 @@ rules:
 - apiGroups: [platform.tejo.dev, networking.tejo.dev]
   resources: [webapps/finalizers, applicationroutes/finalizers]
   verbs: [update]
-# The children. The garbage collector deletes them, but for the ListenerSet of a route that has no tlsSecret any more.
+# The children. The controller deletes only the ListenerSet of a route that has no tlsSecret any more. But the same
+# admission plugin lets nobody without delete change an owner reference, which adopting an orphan does.
 - apiGroups: ["", apps, gateway.networking.k8s.io]
   resources: [services, deployments, httproutes, listenersets]
-  verbs: [get, list, watch, create, patch]
-- apiGroups: [gateway.networking.k8s.io]
-  resources: [listenersets]
-  verbs: [delete]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [list, watch]
