@@ -476,6 +476,7 @@ func TestRouteChildrenOfOthers(t *testing.T) {
 		return r.Spec.Hostnames[0] == "shop.example.com" && r.Labels["team"] == "shop"
 	})
 	f.expectWrites("PATCH httproutes/web 200")
+	f.waitForRevertEvent("ApplicationRoute", `.spec.hostnames, changed by field manager "other"`)
 	f.must(httpRoutes.Delete(t.Context(), "web", metav1.DeleteOptions{}))
 	f.waitForHTTPRoute("recreated", exists)
 }

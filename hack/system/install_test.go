@@ -36,6 +36,7 @@ func TestInstall(t *testing.T) {
 			f.install(x.resource, x.component)
 			p := f.runInstalled("steadwatch")
 			f.tryEverything(p, x.component != "")
+			f.orphanAndAdopt()
 
 			metrics := get("http://" + p.metrics + "/metrics")
 			for _, name := range metricsInAlerts(t) {

@@ -19,7 +19,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -59,12 +58,6 @@ func appScenarios() []sweepScenario {
 	create := sweepStep{what: "creates the WebApp", creates: true, do: func(f *fixture) {
 		f.createApp(drainForAnHour, func(s *v1alpha1.WebAppSpec) { s.Replicas, s.ConfigRef = new(int32(1)), "web" })
 	}}
-	// A known limit: an orphan is adopted only if it was last applied before its new owner was created, and timestamps are
-	// whole seconds. The sweep tolerates no difference, so it stays clear of an adoption within one second.
-	adopt := sweepStep{what: "creates the WebApp in the next second", creates: true, do: func(f *fixture) {
-		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
-		create.do(f)
-	}}
 	editConfig := sweepStep{what: "edits the ConfigMap", do: func(f *fixture) {
 		_, err := f.configMaps().Patch(f.Context(), "web", types.MergePatchType, []byte(`{"data": {"a": "b"}}`), metav1.PatchOptions{})
 		f.must(err)
@@ -76,10 +69,10 @@ func appScenarios() []sweepScenario {
 		{name: "app-create", kinds: appKinds, swept: create, then: steps{remove}},
 		{name: "app-config", kinds: appKinds, setup: steps{create}, swept: editConfig, then: steps{scale}},
 		{name: "app-image", kinds: appKinds, setup: steps{create}, swept: newImage, then: steps{oldImage}},
-		{name: "app-scale", kinds: appKinds, setup: steps{create}, swept: scale, then: steps{orphan, adopt}},
+		{name: "app-scale", kinds: appKinds, setup: steps{create}, swept: scale, then: steps{orphan, create}},
 		{name: "app-delete", kinds: appKinds, setup: steps{create}, swept: remove, then: steps{create}},
-		{name: "app-orphan", kinds: appKinds, setup: steps{create}, swept: orphan, then: steps{adopt}},
-		{name: "app-adopt", kinds: appKinds, setup: steps{create, orphan}, swept: adopt, then: steps{editConfig}},
+		{name: "app-orphan", kinds: appKinds, setup: steps{create}, swept: orphan, then: steps{create}},
+		{name: "app-adopt", kinds: appKinds, setup: steps{create, orphan}, swept: create, then: steps{editConfig}},
 	}
 }
 

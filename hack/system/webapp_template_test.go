@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -246,17 +245,20 @@ func TestFightOverAFieldSettles(t *testing.T) {
 		return contains(message, `field manager "autoscaler" keeps changing .spec.replicas`)
 	})
 
-	// The passing of time is the subject: the fight outlasts the 15 seconds after which one more revert is allowed. A slow
-	// machine only makes for fewer writes.
-	start := time.Now()
-	f.requests.takeWrites()
-	for time.Since(start) < 20*time.Second {
-		scale()
-		time.Sleep(200 * time.Millisecond)
-	}
-	writes := f.requests.takeWrites()
-	if took := time.Since(start); len(writes) > int(took.Seconds()) {
-		t.Errorf("got %d writes in %s, want at most one per second, status updates included: %q", len(writes), took, writes)
-	}
+	// Other fields, and the other child, are still looked after. How the fight goes on is tested on a fake clock.
+	_, err := f.services().Patch(t.Context(), "web", types.MergePatchType, []byte(`{"spec":{"selector":{"x":"y"}}}`), metav1.PatchOptions{})
+	f.must(err)
+	poll.Eventually(t, "the Service to be reverted", func() error {
+		s, err := f.services().Get(t.Context(), "web", metav1.GetOptions{})
+		f.must(err)
+		return equal(s.Spec.Selector["x"], "")
+	})
+	f.patchDeployment(types.JSONPatchType, `[{"op": "replace", "path": "/spec/template/spec/containers/0/image", "value": "by-hand"}]`)
+	f.waitForDeployment("our image", hasImage("web:1"))
+	f.waitForCondition("Degraded", "True FieldManagerConflict")
+
+	scale()
+	f.patchApp(`{"image": "web:2"}`)
+	f.waitForCondition("Degraded", "False AsExpected")
 	f.waitForDeployment("reverted after the fight", hasReplicas(2))
 }

@@ -296,14 +296,6 @@ func TestOrphansAreAdopted(t *testing.T) {
 	f.must(f.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
 	f.waitUntilAppIsGone()
 
-	// Only a child that was applied before its owner was created is adopted, and timestamps are whole seconds.
-	lastApply := time.Now().Unix()
-	poll.Eventually(t, "the next second", func() error {
-		if now := time.Now().Unix(); now <= lastApply {
-			return fmt.Errorf("got the time %d, want more than %d", now, lastApply)
-		}
-		return nil
-	})
 	f.createApp(func(s *v1alpha1.WebAppSpec) { s.Replicas = nil })
 	f.waitForCondition("Ready", "False RollingOut")
 	f.waitForDeployment("adopted", func(d *appsv1.Deployment) bool {

@@ -322,6 +322,11 @@ func TestFightIsRateLimited(t *testing.T) {
 	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), want) {
 		t.Fatalf("got error %v, want Invalid with %q", err, want)
 	}
+	f.edit(setField("/data/a", "theirs"))
+	f.syncCache()
+	if _, again := f.apply(configMap); again == nil || again.Error() != err.Error() {
+		t.Errorf("got error %v during the pause, want %v", again, err)
+	}
 	f.expectRequests()
 
 	f.mustApply(strings.Replace(configMap, "one", "two", 1)) // a new configuration is not held up

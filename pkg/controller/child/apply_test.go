@@ -260,7 +260,7 @@ metadata:
   name: x
   resourceVersion: "1"
   labels: {team: shop, ` + informer.ShardLabel + `: a}
-  annotations: {` + hashAnnotation + `: c63c2ce16f190b8b89f458f3b74d5d98}
+  annotations: {` + hashAnnotation + `: c63c2ce16f190b8b89f458f3b74d5d98, ` + generationAnnotation + `: owner-uid/0}
   ownerReferences:
   - {apiVersion: v1, kind: ServiceAccount, name: owner, uid: owner-uid, controller: true, blockOwnerDeletion: true}
 data: {a: one}`)

@@ -2,6 +2,7 @@ package child_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,18 +10,19 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/record"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 const (
-	revertBurst    = 5
-	revertInterval = 15 * time.Second
-
-	reasonRateLimited metav1.StatusReason = "FieldManagerConflict"
+	contestedAfter = 5
+	quietPeriod    = 10 * time.Minute
+	maxPause       = 30 * time.Minute
 )
 
 // fight is a Set whose cache keeps showing a child that another writer has changed, so each Apply wants to revert it.
@@ -29,11 +31,15 @@ type fight struct {
 	cached *informer.Shared[object]
 	server *scriptedServer
 	set    *child.Set[object]
+	owner  *corev1.ServiceAccount
+	events *record.FakeRecorder
 }
 
 func newFight(t *testing.T, drifted object) *fight {
 	f := &fight{t: t, cached: newInformer(), server: &scriptedServer{}}
 	f.set = child.NewSet(ownerKind, f.cached, f.server.client, fieldManager)
+	f.owner, f.events = &corev1.ServiceAccount{ObjectMeta: *newOwner().(*metav1.ObjectMeta)}, record.NewFakeRecorder(100)
+	f.set.Events = f.events
 	f.cache(drifted)
 	return f
 }
@@ -49,55 +55,138 @@ func (f *fight) cache(o object) {
 func (f *fight) apply(manifest string, calls ...call) error {
 	f.t.Helper()
 	*f.server = scriptedServer{script: calls}
-	_, err := f.set.Apply(f.t.Context(), newOwner(), parse(f.t, manifest))
+	_, err := f.set.Apply(f.t.Context(), f.owner, parse(f.t, manifest))
 	f.server.expectScriptDone(f.t)
 	return err
 }
 
-func (f *fight) expectWrites(n int, manifest string) {
+// revertUntilContested expects exactly n reverts, after which there is a pause. It returns the error's message.
+func (f *fight) revertUntilContested(n int) string {
 	f.t.Helper()
-	for i := range n {
-		if err := f.apply(manifest, call{request: applyVersion7}); err != nil {
-			f.t.Fatalf("write %d of %d: got error %v, want none", i+1, n, err)
+	for i := 1; i <= n; i++ {
+		if err := f.apply(settings, call{request: applyVersion7}); (err != nil) != (i == n) {
+			f.t.Fatalf("revert %d of %d: got error %v, want one only for the last", i, n, err)
 		}
 	}
-}
-
-// expectRateLimited applies settings, expects no request, and returns the error's message.
-func (f *fight) expectRateLimited() string {
-	f.t.Helper()
 	err := f.apply(settings)
-	if !apierrors.IsInvalid(err) || apierrors.ReasonForError(err) != reasonRateLimited {
-		f.t.Fatalf("got error %v, want Invalid with the reason %s", err, reasonRateLimited)
+	if !apierrors.IsInvalid(err) || !child.IsContested(err) || apierrors.ReasonForError(err) != "FieldManagerConflict" {
+		f.t.Fatalf("got error %v, want Invalid with the reason FieldManagerConflict", err)
 	}
 	return err.Error()
 }
 
 // driftedSettings returns a child of settings in which the field manager "intruder" has changed .data.a.
 func driftedSettings(t *testing.T) object {
-	return newChild(t, settings, managedBy(ours(`{}`), theirs(settingsFields)))
+	return newChild(t, settings, managedBy(ours(`{f:data: {f:b: {}}}`), theirs(settingsFields)))
 }
 
-func TestRevertsAreLimitedToABurstAndThenOneInEachInterval(t *testing.T) {
+func TestFightDiesDownAndIsReportedSteadily(t *testing.T) {
+	for _, period := range []time.Duration{15 * time.Second, time.Minute, 5 * time.Minute, 9 * time.Minute} {
+		t.Run(period.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				drifted := driftedSettings(t)
+				repaired := changed(drifted, managedBy(ours(settingsFields)))
+				f, manifest := newFight(t, repaired), parse(t, settings)
+				var messages []string // each change of the error
+				run := func(duration time.Duration, otherWrites bool) (reverts int) {
+					const retry = 15 * time.Second
+					for elapsed := time.Duration(0); elapsed < duration; elapsed += retry {
+						if otherWrites && elapsed%period == 0 {
+							f.cache(drifted)
+						}
+						*f.server = scriptedServer{script: []call{{request: applyVersion7}}}
+						_, err := f.set.Apply(t.Context(), f.owner, manifest)
+						messages = slices.Compact(append(messages, fmt.Sprint(err)))
+						if len(f.server.requests) > 0 {
+							reverts++
+							f.cache(repaired)
+						}
+						time.Sleep(retry)
+					}
+					return reverts
+				}
+
+				if got := run(3*time.Hour, true); got > 15 {
+					t.Errorf("got %d reverts in the first three hours, want at most 15", got)
+				}
+				if got := run(3*time.Hour, true); got > 6 {
+					t.Errorf("got %d reverts in the next three hours, want at most 6", got)
+				}
+				if len(messages) != 2 || !strings.Contains(messages[1], `"intruder" keeps changing .data.a`) {
+					t.Fatalf("got the errors %q, want none and then always the same", messages)
+				}
+				run(maxPause+quietPeriod+time.Minute, false)
+				if len(messages) != 3 || messages[2] != "<nil>" {
+					t.Fatalf("got the errors %q, want none at last, because the other writer has stopped", messages)
+				}
+				f.cache(drifted)
+				f.revertUntilContested(contestedAfter)
+			})
+		})
+	}
+}
+
+func TestOccasionalEditsAreAlwaysRevertedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFight(t, driftedSettings(t))
-		f.expectWrites(revertBurst, settings)
-		f.expectRateLimited()
-
-		time.Sleep(revertInterval - time.Second)
-		f.expectRateLimited()
-
-		time.Sleep(time.Second)
-		f.expectWrites(1, settings)
-		f.expectRateLimited()
-
-		time.Sleep(revertBurst * revertInterval)
-		f.expectWrites(revertBurst, settings)
-		f.expectRateLimited()
+		for range 3 * contestedAfter {
+			if err := f.apply(settings, call{request: applyVersion7}); err != nil {
+				t.Fatalf("got error %v, want none", err)
+			}
+			time.Sleep(quietPeriod)
+		}
 	})
 }
 
-func TestRateLimitErrorNamesTheWriterAndTheField(t *testing.T) {
+func TestChangeOfTheOwnerEndsAFight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFight(t, driftedSettings(t))
+		f.revertUntilContested(contestedAfter)
+		f.owner.Generation++
+		f.revertUntilContested(contestedAfter)
+	})
+}
+
+func TestRevertIsAnEvent(t *testing.T) {
+	upToDate := newChild(t, settings, managedBy(ours(settingsFields)))
+	undo := theirs(`{f:data: {f:a: {}}, f:metadata: {f:annotations: {f:` + hashAnnotation + `: {}}}}`)
+	afterUndo := newEntry(fieldManager, metav1.ManagedFieldsOperationApply, parseYAML(`{f:data: {f:b: {}}, f:metadata: {f:annotations: {f:b: {}}}}`))
+	ownPatch := theirs(settingsFields)
+	ownPatch.Manager = fieldManager
+
+	for name, test := range map[string]struct {
+		cached   object
+		response object
+		shard    string // of the owner
+		want     string // empty if there is no Event
+	}{
+		"a changed field": {cached: driftedSettings(t), want: `.data.a, changed by field manager "intruder"`},
+		"a removed field": {cached: changed(upToDate, managedBy(ours(`{}`))), want: `.data, removed by another writer`},
+		"the hash is not named": {
+			cached: changed(upToDate, managedBy(afterUndo, undo)), want: `.data.a, changed by field manager "intruder"`,
+		},
+		"a new configuration":              {cached: newChild(t, otherSettings, managedBy(ours(settingsFields)))},
+		"a move to another shard":          {cached: upToDate, shard: "b"},
+		"an object that is handed over":    {cached: changed(upToDate, managedBy(theirs(settingsFields)))},
+		"a patch by the controller itself": {cached: changed(upToDate, managedBy(ours(`{}`), ownPatch))},
+		"a write that changes nothing":     {cached: driftedSettings(t), response: driftedSettings(t)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFight(t, test.cached)
+			inShard(test.shard)(f.owner)
+			if err := f.apply(settings, call{request: applyVersion7, response: test.response}); err != nil {
+				t.Fatal(err)
+			}
+			close(f.events.Events)
+			got := <-f.events.Events
+			if (got == "") != (test.want == "") || got != "" && !strings.HasPrefix(got, `Warning Reverted configmaps "x": reverted `+test.want+". ") {
+				t.Errorf("got the Event %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+func TestContestedErrorNamesTheWriterAndTheField(t *testing.T) {
 	for name, test := range map[string]struct {
 		drifted object
 		want    string
@@ -118,8 +207,7 @@ func TestRateLimitErrorNamesTheWriterAndTheField(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFight(t, test.drifted)
-				f.expectWrites(revertBurst, settings)
-				if got := f.expectRateLimited(); !strings.Contains(got, test.want) {
+				if got := f.revertUntilContested(contestedAfter); !strings.Contains(got, test.want) {
 					t.Errorf("got error %q, want it to contain %q", got, test.want)
 				}
 			})
@@ -127,7 +215,7 @@ func TestRateLimitErrorNamesTheWriterAndTheField(t *testing.T) {
 	}
 }
 
-func TestRateLimitHoldsUpNothingElse(t *testing.T) {
+func TestFightHoldsUpNothingElse(t *testing.T) {
 	drifted := driftedSettings(t)
 	recreated := drifted.DeepCopy()
 	recreated.SetUID("new-uid")
@@ -136,12 +224,13 @@ func TestRateLimitHoldsUpNothingElse(t *testing.T) {
 		cached   object
 		manifest string
 		request  string
+		goesOn   bool // the fight
 	}{
 		"a new configuration": {
 			cached: drifted, manifest: otherSettings, request: applyVersion7,
 		},
 		"another field": {
-			cached: changed(drifted, managedBy(ours(settingsFields)), inShard("by-hand")), manifest: settings, request: applyVersion7,
+			cached: changed(drifted, inShard("by-hand")), manifest: settings, request: applyVersion7, goesOn: true,
 		},
 		"another child": {
 			cached: recreated, manifest: settings, request: "apply prod/x uid=new-uid resourceVersion=7",
@@ -150,17 +239,17 @@ func TestRateLimitHoldsUpNothingElse(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFight(t, drifted)
-				f.expectWrites(revertBurst, settings)
+				f.revertUntilContested(contestedAfter)
 				f.cache(test.cached)
-				if err := f.apply(test.manifest, call{request: test.request}); err != nil {
-					t.Errorf("got error %v, want none", err)
+				if err := f.apply(test.manifest, call{request: test.request}); (err != nil) != test.goesOn {
+					t.Errorf("got error %v, want one: %t", err, test.goesOn)
 				}
 			})
 		})
 	}
 }
 
-func TestOnlyRevertsThatMeetAnotherWriterCountTowardsTheLimit(t *testing.T) {
+func TestOnlyRevertsThatChangeTheChildCount(t *testing.T) {
 	drifted := driftedSettings(t)
 	repaired := changed(drifted, managedBy(ours(settingsFields)))
 
@@ -173,9 +262,8 @@ func TestOnlyRevertsThatMeetAnotherWriterCountTowardsTheLimit(t *testing.T) {
 			calls:      []call{{request: applyVersion7}},
 			wantCounts: true,
 		},
-		"a Conflict": {
-			calls:      []call{{request: applyVersion7, err: errConflict}, {request: get, response: repaired}},
-			wantCounts: true,
+		"a Conflict, of which the status updates after one edit cause several": {
+			calls: []call{{request: applyVersion7, err: errConflict}, {request: get, response: repaired}},
 		},
 		"a write that changes nothing": {
 			calls: []call{{request: applyVersion7, response: drifted}},
@@ -191,12 +279,11 @@ func TestOnlyRevertsThatMeetAnotherWriterCountTowardsTheLimit(t *testing.T) {
 				if err := f.apply(settings, test.calls...); !errors.Is(err, test.wantErr) {
 					t.Fatalf("got error %v, want %v", err, test.wantErr)
 				}
-				left := revertBurst
+				left := contestedAfter
 				if test.wantCounts {
 					left--
 				}
-				f.expectWrites(left, settings)
-				f.expectRateLimited()
+				f.revertUntilContested(left)
 			})
 		})
 	}

@@ -46,11 +46,8 @@ func (s *Set[T]) CheckOwner(ctx context.Context, owner metav1.Object, child T) e
 	return err
 }
 
-// recordGeneration sets the generationAnnotation, unless the owner has no generation.
+// recordGeneration sets the generationAnnotation.
 func recordGeneration(child, owner metav1.Object) {
-	if owner.GetGeneration() == 0 {
-		return
-	}
 	annotations := map[string]string{}
 	maps.Copy(annotations, child.GetAnnotations())
 	annotations[generationAnnotation] = fmt.Sprintf("%s/%d", owner.GetUID(), owner.GetGeneration())
@@ -58,14 +55,22 @@ func recordGeneration(child, owner metav1.Object) {
 }
 
 // appliedGeneration returns the generation of owner for which this Set has last applied child, or 0 if that is unknown.
-// A value that somebody has edited, or that a backup has brought along from an earlier owner, must not block the child.
+// A value that a backup has brought along from an earlier owner must not block the child.
 func (s *Set[T]) appliedGeneration(owner metav1.Object, child T) int64 {
+	if uid, generation := s.appliedFor(child); uid == owner.GetUID() {
+		return generation
+	}
+	return 0
+}
+
+// appliedFor parses the generationAnnotation. It returns zero values if that is missing, or somebody has edited it.
+func (s *Set[T]) appliedFor(child T) (owner types.UID, generation int64) {
 	uid, number, _ := strings.Cut(child.GetAnnotations()[generationAnnotation], "/")
 	generation, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || types.UID(uid) != owner.GetUID() || !managedFields(child, s.isOurs).Has(generationPath) {
-		return 0
+	if err != nil || !managedFields(child, s.isOurs).Has(generationPath) {
+		return "", 0
 	}
-	return generation
+	return types.UID(uid), generation
 }
 
 // confirmOwner reads the owner from the API server, which also updates its listers, and returns ErrOwnerStale if it has

@@ -116,3 +116,38 @@ func TestChildOfALostGenerationDoesNotBlockItsOwner(t *testing.T) {
 		}
 	}
 }
+
+// The garbage collector would delete the orphan. The owner's watch delivers nothing.
+func TestOwnerThatIsGoneAdoptsNothing(t *testing.T) {
+	f, ctx := newFixture(t, secrets), t.Context()
+	f.mustApply(`{apiVersion: v1, kind: Secret}`)
+	f.edit(removeField("/metadata/ownerReferences"))
+	accounts := f.kube.CoreV1().ServiceAccounts(f.owner.Namespace)
+	next, err := accounts.Create(ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "next"}}, metav1.CreateOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	config := plane.ForTest(t).Config()
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return roundTripper(func(r *http.Request) (*http.Response, error) {
+			if strings.HasSuffix(r.URL.Path, "/serviceaccounts") && r.URL.Query().Has("watch") {
+				<-r.Context().Done()
+			}
+			return next.RoundTrip(r)
+		})
+	})
+	factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: []string{next.Namespace}})
+	owners := corev1.SchemeGroupVersion.WithResource("serviceaccounts")
+	informer.Namespaced[*corev1.ServiceAccount](factory.NewScope(ctx), owners, informer.Options{})
+	cached := informer.Namespaced[*corev1.Secret](factory.NewScope(ctx), secrets, informer.Options{})
+	set := child.NewSet(ownerKind, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
+	startInformers(t, factory)
+
+	if err := accounts.Delete(ctx, next.Name, metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := set.Apply(ctx, next, corev1ac.Secret("x", next.Namespace)); !errors.Is(err, child.ErrOwnerStale) {
+		t.Errorf("got error %v, want %v", err, child.ErrOwnerStale)
+	}
+}

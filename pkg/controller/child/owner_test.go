@@ -3,7 +3,9 @@ package child_test
 import (
 	"errors"
 	"testing"
+	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
@@ -91,5 +93,45 @@ func TestPruneDeletesNothingForAnOlderGenerationOfTheOwner(t *testing.T) {
 	server.expectScriptDone(t)
 	if !errors.Is(err, child.ErrOwnerStale) {
 		t.Errorf("got error %v, want %v", err, child.ErrOwnerStale)
+	}
+}
+
+// Timestamps are whole seconds, so they cannot tell whether the apply or the owner came first.
+func TestAdoptionWithinOneSecond(t *testing.T) {
+	for name, test := range map[string]struct {
+		appliedFor  string
+		edited      bool // the annotation
+		after       time.Duration
+		wantAdopted bool
+	}{
+		"applied for another owner":        {appliedFor: "earlier-uid/1", wantAdopted: true},
+		"for one without a generation":     {appliedFor: "earlier-uid/0", wantAdopted: true},
+		"released by this owner":           {appliedFor: "owner-uid/1"},
+		"released, with a forged UID":      {appliedFor: "earlier-uid/1", edited: true},
+		"applied for an unknown owner":     {},
+		"applied for this one's successor": {appliedFor: "later-uid/1", after: time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			orphan := changed(appliedAtGeneration5(t), orphaned)
+			orphan.SetAnnotations(map[string]string{hashAnnotation: "another", generationAnnotation: test.appliedFor})
+			entry := orphan.GetManagedFields()[0]
+			if test.edited {
+				entry = ours(settingsFields)
+			}
+			entry.Time = new(metav1.NewTime(ownerCreated.Add(test.after)))
+			orphan = changed(orphan, managedBy(entry))
+			calls := []call{{request: get, response: orphan}}
+			if test.wantAdopted {
+				calls = append(calls, call{request: applyVersion7})
+			}
+			set, server := newSet(t, calls, orphan)
+
+			_, err := set.Apply(t.Context(), newOwner(), parse(t, settings))
+
+			server.expectScriptDone(t)
+			if test.wantAdopted && err != nil || !test.wantAdopted && !apierrors.IsAlreadyExists(err) {
+				t.Errorf("got error %v, want an adoption: %t", err, test.wantAdopted)
+			}
+		})
 	}
 }
