@@ -150,7 +150,8 @@ func TestChangeOfTheOwnerEndsAFight(t *testing.T) {
 func TestRevertIsAnEvent(t *testing.T) {
 	upToDate := newChild(t, settings, managedBy(ours(settingsFields)))
 	undo := theirs(`{f:data: {f:a: {}}, f:metadata: {f:annotations: {f:` + hashAnnotation + `: {}}}}`)
-	afterUndo := newEntry(fieldManager, metav1.ManagedFieldsOperationApply, parseYAML(`{f:data: {f:b: {}}, f:metadata: {f:annotations: {f:b: {}}}}`))
+	afterUndo := newEntry(fieldManager, metav1.ManagedFieldsOperationApply,
+		parseYAML(`{f:data: {f:b: {}}, f:metadata: {f:annotations: {f:b: {}}}}`))
 	ownPatch := theirs(settingsFields)
 	ownPatch.Manager = fieldManager
 
@@ -178,8 +179,8 @@ func TestRevertIsAnEvent(t *testing.T) {
 				t.Fatal(err)
 			}
 			close(f.events.Events)
-			got := <-f.events.Events
-			if (got == "") != (test.want == "") || got != "" && !strings.HasPrefix(got, `Warning Reverted configmaps "x": reverted `+test.want+". ") {
+			got, prefix := <-f.events.Events, `Warning Reverted configmaps "x": reverted `+test.want+". "
+			if (got == "") != (test.want == "") || got != "" && !strings.HasPrefix(got, prefix) {
 				t.Errorf("got the Event %q, want %q", got, test.want)
 			}
 		})

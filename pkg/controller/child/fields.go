@@ -72,7 +72,9 @@ func missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, cur
 	if mayBeFreeForm(desired.GroupVersionKind().Group) {
 		live = contentOf(current)
 	}
-	candidates := slices.DeleteFunc(missingBelow(owned, desired.Object, live), func(f configuredField) bool { return untracked.Has(f.path) })
+	candidates := slices.DeleteFunc(missingBelow(owned, desired.Object, live), func(f configuredField) bool {
+		return untracked.Has(f.path)
+	})
 	if len(candidates) == 0 {
 		return nil
 	}

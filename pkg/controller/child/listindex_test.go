@@ -32,7 +32,8 @@ func idleApply(t testing.TB, name string, length int) func() {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := cached.GetIndexer().Add(changed(created, managedBy(ours(`{f:spec: {f:list: {`+strings.Join(owned, ", ")+`}}}`)))); err != nil {
+	entry := ours(`{f:spec: {f:list: {` + strings.Join(owned, ", ") + `}}}`)
+	if err := cached.GetIndexer().Add(changed(created, managedBy(entry))); err != nil {
 		t.Fatal(err)
 	}
 	return func() {
