@@ -82,7 +82,8 @@ func parseFlags(args []string, out io.Writer) (*config, error) {
 		return nil
 	})
 	flags.DurationVar(&c.duration, "duration", 30*time.Minute, "how much time to simulate")
-	flags.DurationVar(&c.editInterval, "edit-interval", 10*time.Second, "there is one edit at a random time in each such interval (0: none)")
+	flags.DurationVar(&c.editInterval, "edit-interval", 10*time.Second,
+		"there is one edit at a random time in each such interval (0: none)")
 	flags.DurationVar(&c.editTakes, "edit-takes", 5*time.Millisecond, "how long the reconcile of an edit takes")
 	flags.Uint64Var(&c.seed, "seed", 1, "for the order of the keys and the times of the edits; the jitter of retries varies all the same")
 	flags.StringVar(&c.plotFile, "plot", "", "also draw the results into this .png or .svg `file`")

@@ -74,7 +74,9 @@ func (f *fixture) startControllersWith(server *rest.Config) {
 	factory.Start(ctx)
 	poll.Eventually(f, "the caches to sync", func() error { return informer.SyncError(f.ns, c.informers...) })
 	factory.Activate()
-	poll.Eventually(f, "the handlers to sync", func() error { return equal(appScope.HandlersHaveSynced() && routeScope.HandlersHaveSynced(), true) })
+	poll.Eventually(f, "the handlers to sync", func() error {
+		return equal(appScope.HandlersHaveSynced() && routeScope.HandlersHaveSynced(), true)
+	})
 	c.running.Go(func() { f.check("run the WebApp controller", appQueue.Run(ctx, apps.Reconcile)) })
 	c.running.Go(func() { f.check("run the ApplicationRoute controller", routeQueue.Run(ctx, routes.Reconcile)) })
 }

@@ -124,7 +124,7 @@ func plainReplica(f *fixture, config *rest.Config) replica {
 	m, err := manager.New(o)
 	f.must(err)
 	deployments := kubernetes.NewForConfigOrDie(m.Config).AppsV1().Deployments(f.ns)
-	f.must(m.Add(f.Context(), "webapp", controller.Options{}, func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	setUp := func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 		apps := informer.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, informer.Options{})
 		configs := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{})
 		apps.AddEventHandler(q.EnqueueSelf())
@@ -142,7 +142,8 @@ func plainReplica(f *fixture, config *rest.Config) replica {
 			_, err = deployments.Patch(ctx, key.Name, types.ApplyPatchType, deployment, metav1.PatchOptions{FieldManager: "plain"})
 			return controller.Result{}, err
 		}
-	}))
+	}
+	f.must(m.Add(f.Context(), "webapp", controller.Options{}, setUp))
 
 	ctx, cancel := context.WithCancel(f.Context())
 	result := make(chan error, 1)

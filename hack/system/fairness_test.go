@@ -81,11 +81,12 @@ func (f *fixture) runProvisioner(o *manager.Options, selector, url string) {
 			[]byte(`{"metadata": {"labels": {"provisioned": "true"}}}`), metav1.PatchOptions{})
 		return controller.Result{}, err
 	}
-	f.must(m.Add(f.Context(), "provisioner", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	setUp := func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 		primary := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{LabelSelector: selector})
 		primary.AddEventHandler(queue.EnqueueSelf())
 		return primary, provision
-	}))
+	}
+	f.must(m.Add(f.Context(), "provisioner", controller.Options{}, setUp))
 
 	ended := make(chan error, 1)
 	go func() { ended <- m.Run(f.Context()) }()

@@ -137,13 +137,14 @@ func (f *fixture) runNamespaceManager(name string) string {
 	m, err := manager.New(o)
 	f.must(err)
 	namespaces := corev1.SchemeGroupVersion.WithResource("namespaces")
-	f.must(m.Add(f.Context(), name, controller.Options{}, func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	setUp := func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 		primary := informer.ClusterScoped[*corev1.Namespace](scope, namespaces, informer.Options{})
 		primary.AddEventHandler(q.EnqueueSelf())
 		return primary, func(context.Context, cache.ObjectName) (controller.Result, error) {
 			return controller.Result{}, controller.TerminalError(errors.New("the tenant has no budget"))
 		}
-	}))
+	}
+	f.must(m.Add(f.Context(), name, controller.Options{}, setUp))
 	stopped := make(chan error)
 	go func() { stopped <- m.Run(f.Context()) }()
 	f.Cleanup(func() { f.must(<-stopped) })

@@ -54,16 +54,18 @@ func (f *fixture) startLaggingShard(shard string) *laggingShard {
 	options := func(n int) controller.Options {
 		return controller.Options{OnReconcile: func(o controller.Outcome) { s.update(func() { s.reconciled[n] = o.StartTime }) }}
 	}
-	f.must(m.Add(f.Context(), "webapp", options(0), func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	setUpWebApp := func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 		c := webapp.New(kubernetes.NewForConfigOrDie(m.Config), client, scope, q, events)
 		s.queues, s.informers = append(s.queues, q), append(s.informers, scope.Informers()...)
 		return c.Primary(), c.Reconcile
-	}))
-	f.must(m.Add(f.Context(), "route", options(1), func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	}
+	f.must(m.Add(f.Context(), "webapp", options(0), setUpWebApp))
+	setUpRoute := func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 		c := applicationroute.New(gatewayclient.NewForConfigOrDie(m.Config), client, scope, q, events, f.routeOptions)
 		s.queues, s.informers = append(s.queues, q), append(s.informers, scope.Informers()...)
 		return c.Primary(), c.Reconcile
-	}))
+	}
+	f.must(m.Add(f.Context(), "route", options(1), setUpRoute))
 	var running sync.WaitGroup
 	f.Cleanup(running.Wait)
 	running.Go(func() { f.check("run the manager", m.Run(f.Context())) })

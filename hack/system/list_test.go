@@ -285,7 +285,8 @@ func TestIntoAFactoryForOneNamespaceAndLabel(t *testing.T) {
 		informer.Options{Namespace: f.ns}))
 	factory.Start(t.Context().Done())
 
-	for _, i := range []cache.SharedIndexInformer{factory.Core().V1().ConfigMaps().Informer(), factory.Core().V1().Namespaces().Informer()} {
+	core := factory.Core().V1()
+	for _, i := range []cache.SharedIndexInformer{core.ConfigMaps().Informer(), core.Namespaces().Informer()} {
 		poll.Eventually(t, fmt.Sprint("the sync of ", i), i.(*informer.Informer).SyncError)
 		f.check(fmt.Sprint("the number of ", i), equal(len(i.GetStore().List()), 1))
 	}

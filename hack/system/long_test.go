@@ -159,7 +159,8 @@ func (f *fixture) startInformers(of library, config *rest.Config, resources []sc
 	if of == steadwatch {
 		factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: namespaces})
 		for _, resource := range resources {
-			for _, i := range informer.Namespaced[*unstructured.Unstructured](factory.NewScope(f.Context()), resource, informer.Options{}).Informers() {
+			shared := informer.Namespaced[*unstructured.Unstructured](factory.NewScope(f.Context()), resource, informer.Options{})
+			for _, i := range shared.Informers() {
 				informers = append(informers, i)
 			}
 		}

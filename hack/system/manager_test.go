@@ -46,7 +46,7 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 	m, err := manager.New(o)
 	f.must(err)
 	reconciled := make(chan string, 10)
-	f.must(m.Add(f.Context(), "x", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	setUp := func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 		informer.Namespaced[*corev1.Secret](scope, corev1.SchemeGroupVersion.WithResource("secrets"), informer.Options{})
 		primary := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{})
 		primary.AddEventHandler(queue.EnqueueSelf())
@@ -55,7 +55,8 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 			<-t.Context().Done()
 			return controller.Result{}, nil
 		}
-	}))
+	}
+	f.must(m.Add(f.Context(), "x", controller.Options{}, setUp))
 	var taskHasRun atomic.Bool
 	m.AddTask(func(context.Context) error { taskHasRun.Store(true); return nil })
 	f.createConfigMaps(1, "")

@@ -71,7 +71,8 @@ func TestDeploymentMovesInAndOutWithoutLosingItsEndpoints(t *testing.T) {
 	version := f.waitForEndpoints("at first", "")
 	before, err := f.services().Get(t.Context(), "web", metav1.GetOptions{})
 	f.must(err)
-	changes, err := f.kube.DiscoveryV1().EndpointSlices(f.ns).Watch(t.Context(), metav1.ListOptions{LabelSelector: ofService, ResourceVersion: version})
+	fromNowOn := metav1.ListOptions{LabelSelector: ofService, ResourceVersion: version}
+	changes, err := f.kube.DiscoveryV1().EndpointSlices(f.ns).Watch(t.Context(), fromNowOn)
 	f.must(err)
 	fewest := make(chan int)
 	go func() {

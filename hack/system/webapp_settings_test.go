@@ -58,7 +58,8 @@ func TestRolloutSettingsReachTheDeploymentAndLeaveIt(t *testing.T) {
 		{`{"strategy": {"type": "Recreate"}}`, recreate}, // the API server's defaults are in the way
 		{reset, defaults},
 		{
-			`{"strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0}}, "minReadySeconds": 5, "progressDeadlineSeconds": 60}`,
+			`{"strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0}},
+				"minReadySeconds": 5, "progressDeadlineSeconds": 60}`,
 			`{"type":"RollingUpdate","rollingUpdate":{"maxUnavailable":0,"maxSurge":"25%"}} 5 60`,
 		},
 		{`{"strategy": {"type": "Recreate", "rollingUpdate": null}, "minReadySeconds": null, "progressDeadlineSeconds": null}`, recreate},
@@ -80,10 +81,14 @@ func TestServiceSettingsReachTheServiceAndLeaveIt(t *testing.T) {
 	f.playSettings([]settingsStep{
 		{`{}`, "ClusterIP 0 team= scrape="},
 		{
-			`{"service": {"type": "NodePort", "labels": {"team": "shop"}, "annotations": {"scrape": "true"}}, "ports": [{"port": 80, "nodePort": 30080}]}`,
+			`{"service": {"type": "NodePort", "labels": {"team": "shop"}, "annotations": {"scrape": "true"}},
+				"ports": [{"port": 80, "nodePort": 30080}]}`,
 			"NodePort 30080 team=shop scrape=true",
 		},
-		{`{"service": {"type": "LoadBalancer", "labels": null}, "ports": [{"port": 80, "nodePort": 30081}]}`, "LoadBalancer 30081 team= scrape=true"},
+		{
+			`{"service": {"type": "LoadBalancer", "labels": null}, "ports": [{"port": 80, "nodePort": 30081}]}`,
+			"LoadBalancer 30081 team= scrape=true",
+		},
 		{`{"service": null, "ports": [{"port": 80}]}`, "ClusterIP 0 team= scrape="},
 	}, func() (string, error) {
 		s, err := f.services().Get(t.Context(), "web", metav1.GetOptions{})

@@ -39,12 +39,13 @@ func TestReadYourWrites(t *testing.T) {
 		}
 		return next.RoundTrip(r)
 	}), informer.FactoryOptions{Namespaces: []string{f.ns}})
-	selected := informer.Namespaced[*corev1.ConfigMap](factory.NewScope(f.Context()), configMaps, informer.Options{LabelSelector: "!other"})
+	scope := factory.NewScope(f.Context())
+	selected := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{LabelSelector: "!other"})
 	stripped := informer.Options{Transform: informer.StripManagedFields}
-	partial := informer.Namespaced[*metav1.PartialObjectMetadata](factory.NewScope(f.Context()), configMaps, stripped)
-	routes := informer.Namespaced[*networking.ApplicationRoute](factory.NewScope(f.Context()), applicationroute.Resource, informer.Options{})
+	partial := informer.Namespaced[*metav1.PartialObjectMetadata](scope, configMaps, stripped)
+	routes := informer.Namespaced[*networking.ApplicationRoute](scope, applicationroute.Resource, informer.Options{})
 	namespaceResource := corev1.SchemeGroupVersion.WithResource("namespaces")
-	namespaces := informer.ClusterScoped[*corev1.Namespace](factory.NewScope(f.Context()), namespaceResource, informer.Options{})
+	namespaces := informer.ClusterScoped[*corev1.Namespace](scope, namespaceResource, informer.Options{})
 	factory.Start(ctx)
 	informer.WaitForCacheSync(ctx, factory.Informers()...)
 
@@ -129,7 +130,8 @@ func TestEvictionCountsAsDelete(t *testing.T) {
 				}
 				return next.RoundTrip(r)
 			}), informer.FactoryOptions{Namespaces: []string{f.ns}})
-			pods := informer.Namespaced[*corev1.Pod](factory.NewScope(f.Context()), corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{})
+			podResource := corev1.SchemeGroupVersion.WithResource("pods")
+			pods := informer.Namespaced[*corev1.Pod](factory.NewScope(f.Context()), podResource, informer.Options{})
 			factory.Start(ctx)
 			informer.WaitForCacheSync(ctx, factory.Informers()...)
 			config := factory.ClientConfig()

@@ -171,8 +171,9 @@ func TestWhoIsNextAfterKeysHaveHung(t *testing.T) {
 		},
 		{
 			name:    "an edit overtakes a priority that has waited long",
-			hanging: []keys{{"slow", Low, 4}}, waiting: []keys{{"slow", Low, 100}, {"backlog", Normal, 100}}, later: []keys{{"edit", High, 1}},
-			want: map[string]int{"edit": 1, "backlog": 19},
+			hanging: []keys{{"slow", Low, 4}}, waiting: []keys{{"slow", Low, 100}, {"backlog", Normal, 100}},
+			later: []keys{{"edit", High, 1}},
+			want:  map[string]int{"edit": 1, "backlog": 19},
 		},
 		{
 			name:    "Low pays for the time in which it has held up Normal",

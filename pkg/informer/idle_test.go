@@ -55,7 +55,8 @@ func startFactory(t *testing.T, server *fakeServer, kinds, namespaces int) *Fact
 	}
 	f := NewFactory(server.config(), FactoryOptions{Namespaces: names})
 	for n := range kinds {
-		Namespaced[*Widget](f.NewScope(t.Context()), schema.GroupVersionResource{Group: fmt.Sprint("group", n), Version: "v1", Resource: "widgets"}, Options{})
+		resource := schema.GroupVersionResource{Group: fmt.Sprint("group", n), Version: "v1", Resource: "widgets"}
+		Namespaced[*Widget](f.NewScope(t.Context()), resource, Options{})
 	}
 	f.Start(logToTest(t.Context(), t))
 	synctest.Wait()

@@ -28,7 +28,10 @@ func TestIntoNeverCachesMoreThanTheFactoryWould(t *testing.T) {
 			factory: scope{"a", "b in (c, d)", "e=f"}, into: scope{"a", "!g", "h=i"}, want: scope{"a", "b in (c, d),!g", "e=f,h=i"},
 		},
 		{name: "a cluster-scoped kind", example: &corev1.Node{}, factory: scope{"a", "b=c", ""}, want: scope{"", "b=c", ""}},
-		{name: "the same with the namespace repeated", example: &corev1.Node{}, factory: scope{Namespace: "a"}, into: scope{Namespace: "a"}},
+		{
+			name: "the same with the namespace repeated", example: &corev1.Node{},
+			factory: scope{Namespace: "a"}, into: scope{Namespace: "a"},
+		},
 		{name: "an escaped comma", example: &corev1.Pod{}, factory: scope{Fields: `a=b\,`}, want: scope{Fields: `a=b\,`}},
 		{
 			name: "two namespaces", example: &corev1.Pod{}, factory: scope{Namespace: "a"}, into: scope{Namespace: "b"},
@@ -63,7 +66,9 @@ func TestIntoFailsIfItCannotTakeOverTheScope(t *testing.T) {
 	type wrapper struct {
 		informers.SharedInformerFactory
 	}
-	sharded := informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.ShardSelector = "shardRange(object.metadata.uid, '0x0', '0x8')" })
+	sharded := informers.WithTweakListOptions(func(o *metav1.ListOptions) {
+		o.ShardSelector = "shardRange(object.metadata.uid, '0x0', '0x8')"
+	})
 	for want, factory := range map[string]informers.SharedInformerFactory{
 		"selectors of a informer.wrapper are unknown":  wrapper{informers.NewSharedInformerFactory(nil, 0)},
 		"selectors of a *informer.wrapper are unknown": &wrapper{informers.NewSharedInformerFactory(nil, 0)},

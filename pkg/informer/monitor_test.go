@@ -214,7 +214,8 @@ func TestListErrorFailsForWhatIsNotCached(t *testing.T) {
 		server, monitor := newFakeServer(t, always(widgetList(10))), &Monitor{}
 		server.intercept(respondWith(http.StatusNotFound, "", listRequest))
 		startWidgetInformer(t, server.config(), Options{Monitor: monitor, Namespace: "n"})
-		newTestInformer[*metav1.PartialObjectMetadata](t, server.config(), configMaps, Options{Monitor: monitor}).start() // decodes anything
+		// Metadata decodes from anything.
+		newTestInformer[*metav1.PartialObjectMetadata](t, server.config(), configMaps, Options{Monitor: monitor}).start()
 
 		for want, err := range map[string]error{
 			"has not synced":                       monitor.ListError(widgets, "n", nil),
@@ -229,7 +230,8 @@ func TestListErrorFailsForWhatIsNotCached(t *testing.T) {
 }
 
 func TestListErrorOfAFactoryCanBeUnitTested(t *testing.T) {
-	shared := Namespaced[*Widget](NewFactory(&rest.Config{}, FactoryOptions{Namespaces: []string{"a", "b"}}).NewScope(t.Context()), widgets, Options{})
+	scope := NewFactory(&rest.Config{}, FactoryOptions{Namespaces: []string{"a", "b"}}).NewScope(t.Context())
+	shared := Namespaced[*Widget](scope, widgets, Options{})
 	bad := &UndecodableError{PartialObjectMetadata: metav1.PartialObjectMetadata{ObjectMeta: objectMeta("b", "bad", "1")}}
 	if err := shared.GetIndexer().Add(bad); err != nil {
 		t.Fatal(err)

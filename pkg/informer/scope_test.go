@@ -78,7 +78,8 @@ func TestInformerRunsWhileAScopeUsesIt(t *testing.T) {
 		endSecond()
 		wantFailingListers(t, second, "has stopped")
 		advance(time.Second) // for the server to notice
-		got := []int{len(f.Informers()), len(f.Monitor().Informers()), len(second.Informers()[0].Items()), int(server.openConnections.Load())}
+		cached := second.Informers()[0].Items()
+		got := []int{len(f.Informers()), len(f.Monitor().Informers()), len(cached), int(server.openConnections.Load())}
 		if diff := cmp.Diff([]int{0, 0, 0, 0}, got); diff != "" {
 			t.Errorf("informers, running ones, cached objects and connections (-want +got):\n%s", diff)
 		}
@@ -101,7 +102,8 @@ func TestRequestsWorkTheSameBeforeAndAfterStart(t *testing.T) {
 			_, endUnused := requestWidgets(t, f)
 			endUnused()
 			shared, _ := requestWidgets(t, f)
-			shared.AddTypedIndexers(cache.TypedIndexers[*Widget]{"uid": func(w *Widget) ([]string, error) { return []string{string(w.UID)}, nil }})
+			byUID := func(w *Widget) ([]string, error) { return []string{string(w.UID)}, nil }
+			shared.AddTypedIndexers(cache.TypedIndexers[*Widget]{"uid": byUID})
 			events := recordAdds(t, shared)
 
 			f.Start(logToTest(t.Context(), t))
@@ -225,8 +227,10 @@ func TestScopesComeAndGoConcurrently(t *testing.T) {
 			users.Go(func() {
 				for round := range 10 {
 					ctx, cancel := context.WithCancel(t.Context())
-					shared := Namespaced[*Widget](f.NewScope(ctx), widgets, Options{Namespace: "n", LabelSelector: fmt.Sprint("!label", user%2)})
-					shared.AddTypedIndexers(cache.TypedIndexers[*Widget]{"round": func(*Widget) ([]string, error) { return []string{fmt.Sprint(round)}, nil }})
+					options := Options{Namespace: "n", LabelSelector: fmt.Sprint("!label", user%2)}
+					shared := Namespaced[*Widget](f.NewScope(ctx), widgets, options)
+					byRound := func(*Widget) ([]string, error) { return []string{fmt.Sprint(round)}, nil }
+					shared.AddTypedIndexers(cache.TypedIndexers[*Widget]{"round": byRound})
 					shared.AddEventHandler(cache.ResourceEventHandlerFuncs{})
 					WaitForCacheSync(ctx, shared.Informers()...)
 					if got, err := shared.GetIndexer().ByIndex("round", fmt.Sprint(round)); len(got) != 1 {
@@ -262,8 +266,9 @@ func TestIndexesOfScopesAgreeWithClientGo(t *testing.T) {
 		})
 		f := runningFactory(t, server, FactoryOptions{})
 		permanent, _ := requestWidgets(t, f)
-		byTimeout := cache.Indexers{"timeout": func(o any) ([]string, error) { return []string{o.(*Widget).Spec.Timeout.Duration.String()}, nil }}
-		if err := permanent.Informers()[0].AddIndexers(cache.Indexers{"client-go": byTimeout["timeout"]}); err != nil {
+		timeoutOf := func(o any) ([]string, error) { return []string{o.(*Widget).Spec.Timeout.Duration.String()}, nil }
+		byTimeout := cache.Indexers{"timeout": timeoutOf}
+		if err := permanent.Informers()[0].AddIndexers(cache.Indexers{"client-go": timeoutOf}); err != nil {
 			t.Fatal(err)
 		}
 

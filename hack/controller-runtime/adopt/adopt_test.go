@@ -54,7 +54,8 @@ func TestUndecodableObjectIsReported(t *testing.T) {
 			f.Errorf("the Event's object (-want +got):\n%s", diff)
 		}
 		got := fmt.Sprint(event.Type, " ", event.Reason, " ", event.Source.Component, ": ", event.Message)
-		for _, want := range []string{`Warning Undecodable my-operator: /spec/replicas is "many"`, "To fix it: kubectl patch foos.example.com bad"} {
+		parts := []string{`Warning Undecodable my-operator: /spec/replicas is "many"`, "To fix it: kubectl patch foos.example.com bad"}
+		for _, want := range parts {
 			if !strings.Contains(got, want) {
 				f.Errorf("got the Event %q, want it to contain %q", got, want)
 			}

@@ -112,7 +112,8 @@ func (f *fixture) waitForMetric(p process, name, want string) {
 	poll.Eventually(f, series, func() error {
 		text, err := get(p.metrics.URL)
 		if err == nil && !strings.Contains(text, series+" "+want+"\n") {
-			return fmt.Errorf("got %q, want the value %s", regexp.MustCompile(`(?m)^steadwatch_informer_`+name+`.*`).FindAllString(text, -1), want)
+			got := regexp.MustCompile(`(?m)^steadwatch_informer_`+name+`.*`).FindAllString(text, -1)
+			return fmt.Errorf("got %q, want the value %s", got, want)
 		}
 		return err
 	})

@@ -155,7 +155,7 @@ func runShard() {
 	o.Shard, o.Namespaces = flag.Arg(1), []string{"default"}
 	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", "", ""
 	m, resource := must(manager.New(o)), corev1.SchemeGroupVersion.WithResource("configmaps")
-	check(m.Add(ctx, "wait", controller.Options{}, func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	setUp := func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 		configMaps := informer.Namespaced[*corev1.ConfigMap](scope, resource, informer.Options{Sharded: true})
 		configMaps.AddEventHandler(q.EnqueueSelf())
 		return configMaps, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
@@ -163,6 +163,7 @@ func runShard() {
 			fmt.Println(key)
 			return controller.Result{}, nil
 		}
-	}))
+	}
+	check(m.Add(ctx, "wait", controller.Options{}, setUp))
 	log.Fatal("stopped: ", m.Run(ctx))
 }

@@ -177,8 +177,11 @@ func TestReconcileAppliesTheHTTPRouteAndReportsTheFirstProblem(t *testing.T) {
 			wantApplied: onGateway,
 		},
 		"the only listener for a wildcard is broken": {
-			spec:        func(s *spec) { s.Hostnames = []string{"a.b.example.com"} },
-			listeners:   []gatewayv1.Listener{listener("https", "*.example.com", "HTTPS", "All"), listener("apex", "example.com", "HTTP", "All")},
+			spec: func(s *spec) { s.Hostnames = []string{"a.b.example.com"} },
+			listeners: []gatewayv1.Listener{
+				listener("https", "*.example.com", "HTTPS", "All"),
+				listener("apex", "example.com", "HTTP", "All"),
+			},
 			listener:    notProgrammed,
 			wantReason:  "Invalid",
 			wantApplied: "Gateway/public/ [a.b.example.com]",
@@ -221,7 +224,8 @@ func TestReconcileAppliesTheHTTPRouteAndReportsTheFirstProblem(t *testing.T) {
 		},
 		"one listener rejects the route, and another accepts it": {
 			otherEntry: func(p *gatewayv1.RouteParentStatus) {
-				p.ParentRef.SectionName, p.Conditions = new(gatewayv1.SectionName("other")), conditions("Accepted=False:NoMatchingListenerHostname")
+				p.ParentRef.SectionName = new(gatewayv1.SectionName("other"))
+				p.Conditions = conditions("Accepted=False:NoMatchingListenerHostname")
 			},
 			wantReason:  "Accepted",
 			wantApplied: onGateway,
@@ -401,7 +405,8 @@ func (test reconcileCase) newGatewayClient(owner *v1alpha1.ApplicationRoute) *fa
 		client.applied = &gatewayv1.HTTPRoute{}
 		err := json.Unmarshal(action.(clienttesting.PatchAction).GetPatch(), client.applied)
 		reported := conditions(cmp.Or(test.httpRoute, "Accepted=True"))
-		own := gatewayv1.RouteParentStatus{ParentRef: client.applied.Spec.ParentRefs[0], ControllerName: controllerName, Conditions: reported}
+		parent := client.applied.Spec.ParentRefs[0]
+		own := gatewayv1.RouteParentStatus{ParentRef: parent, ControllerName: controllerName, Conditions: reported}
 		client.applied.Status.Parents = []gatewayv1.RouteParentStatus{own}
 		if test.otherEntry != nil {
 			other := *own.DeepCopy()

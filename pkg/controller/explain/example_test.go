@@ -17,7 +17,8 @@ import (
 func ExampleHandler() {
 	config := &rest.Config{}
 	factory := informer.NewFactory(config, informer.FactoryOptions{})
-	nodes := informer.ClusterScoped[*corev1.Node](factory.NewScope(context.Background()), corev1.SchemeGroupVersion.WithResource("nodes"), informer.Options{})
+	scope := factory.NewScope(context.Background())
+	nodes := informer.ClusterScoped[*corev1.Node](scope, corev1.SchemeGroupVersion.WithResource("nodes"), informer.Options{})
 	queue := controller.NewQueue("node", controller.Options{Workers: 2})
 	defer queue.ShutDown()
 

@@ -66,7 +66,9 @@ func NewHandler(config *rest.Config, leader *leaderelection.LeaderElector, monit
 	})
 	mux.HandleFunc("GET /debug/pipeline", func(w http.ResponseWriter, r *http.Request) { h.list().pipeline(w, r) })
 	mux.HandleFunc("GET /debug/explain", func(w http.ResponseWriter, r *http.Request) { h.list().explain(w, r) })
-	mux.HandleFunc("GET /debug/queue", func(w http.ResponseWriter, r *http.Request) { respond(w, r, h.list().queues(r.FormValue("namespace"))) })
+	mux.HandleFunc("GET /debug/queue", func(w http.ResponseWriter, r *http.Request) {
+		respond(w, r, h.list().queues(r.FormValue("namespace")))
+	})
 	mux.HandleFunc("POST /debug/run", func(w http.ResponseWriter, r *http.Request) { h.list().run(w, r) })
 	mux.Handle("/debug/", http.DefaultServeMux)
 	h.mux = guard(mux)

@@ -145,8 +145,13 @@ func (w watch) location(namespace string) string {
 }
 
 func (v *controllerView) snapshot() *snapshot {
-	s := &snapshot{resource: v.name(), cluster: v.cluster(), standby: standby(v.handler.leader), entries: map[cache.ObjectName]controller.Entry{}}
-	s.external = v.Resource.Empty()
+	s := &snapshot{
+		resource: v.name(),
+		cluster:  v.cluster(),
+		external: v.Resource.Empty(),
+		standby:  standby(v.handler.leader),
+		entries:  map[cache.ObjectName]controller.Entry{},
+	}
 	for _, i := range v.Informers {
 		s.watches = append(s.watches, watch{Status: i.Status(), affects: i.IsNeededFor})
 	}

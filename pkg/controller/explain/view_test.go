@@ -119,8 +119,9 @@ func TestAStaleCacheMarksTheObjectsThatNeedIt(t *testing.T) {
 				} else {
 					informer.Namespaced[*v1alpha1.WebApp](factory.NewScope(t.Context()), webAppResource, informer.Options{})
 				}
+				secretResource := corev1.SchemeGroupVersion.WithResource("secrets")
 				for _, options := range test.secrets {
-					informer.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), corev1.SchemeGroupVersion.WithResource("secrets"), options)
+					informer.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secretResource, options)
 				}
 				c.Informers = factory.Informers()
 				ctx, cancel := context.WithCancel(t.Context())

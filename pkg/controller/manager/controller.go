@@ -119,7 +119,8 @@ func (m *Manager) validate(c *managed, primary Primary) error {
 		errs = append(errs, errors.New("its setup returns no reconcile function"))
 	}
 	if m.options.isNamedShard() && (primary == nil || !primary.Options().Sharded) {
-		errs = append(errs, errors.New("with --shard, its primary informer needs Options.Sharded, or every shard would reconcile every object"))
+		err := errors.New("with --shard, its primary informer needs Options.Sharded, or every shard would reconcile every object")
+		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }

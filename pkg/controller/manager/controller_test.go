@@ -65,9 +65,13 @@ func TestAddReturnsEachErrorAndLeavesNothingBehind(t *testing.T) {
 	}{
 		{"a name that is in use", "webapp", reconcileWebApps(succeed), []string{"add controller webapp: that name is in use"}},
 		{"no reconcile function", "second", reconcileWebApps(nil), []string{"returns no reconcile function"}},
-		{"a primary that is not sharded", "second", requesting(informer.Options{}, cache.NamespaceIndex), []string{"needs Options.Sharded"}},
 		{
-			"an invalid selector and an unknown index", "second", requesting(informer.Options{LabelSelector: "a in", Sharded: true}, "typo"),
+			"a primary that is not sharded", "second", requesting(informer.Options{}, cache.NamespaceIndex),
+			[]string{"needs Options.Sharded"},
+		},
+		{
+			"an invalid selector and an unknown index", "second",
+			requesting(informer.Options{LabelSelector: "a in", Sharded: true}, "typo"),
 			[]string{"informer for webapps.platform.tejo.dev", `index "typo" does not exist`},
 		},
 	}
@@ -110,7 +114,8 @@ func TestControllerIsAddedAndStoppedWhileTheManagerRuns(t *testing.T) {
 
 		r.checkBody(metricsAddress, "/metrics", `workqueue_adds_total{name="late"} 1`, true)
 		r.checkBody(debugAddress, "/debug/queue", "webapps.platform.tejo.dev", true)
-		if got := server.list("leases"); !strings.Contains(fmt.Sprint(got[0].GetLabels(), got[1].GetLabels()), "platform.tejo.dev/webapps") {
+		got := server.list("leases")
+		if !strings.Contains(fmt.Sprint(got[0].GetLabels(), got[1].GetLabels()), "platform.tejo.dev/webapps") {
 			t.Errorf("got the Leases %v, want one by which kubectl steadwatch finds the controller", got)
 		}
 
@@ -140,7 +145,7 @@ func TestReplacementWaitsForTheReconcilesOfItsPredecessor(t *testing.T) {
 				r := newReplica(t, server)
 				ctx, stop := context.WithCancel(t.Context())
 				var lastRead error
-				err := r.Add(ctx, "webapp", controller.Options{}, func(scope *informer.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc) {
+				setUp := func(scope *informer.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc) {
 					primary := informer.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
 					primary.AddEventHandler(q.EnqueueSelf())
 					return primary, func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
@@ -151,7 +156,8 @@ func TestReplacementWaitsForTheReconcilesOfItsPredecessor(t *testing.T) {
 						_, lastRead = primary.Get(key)
 						return controller.Result{}, nil
 					}
-				})
+				}
+				err := r.Add(ctx, "webapp", controller.Options{}, setUp)
 				checkError(t, "Add", err, "")
 				r.start()
 
@@ -339,7 +345,8 @@ func TestZeroOptionsAreSaneAndKeepTheConfig(t *testing.T) {
 		if got := len(server.list("leases")); got != 2 {
 			t.Errorf("got %d Leases, want those of the election and of the canary", got)
 		}
-		if got, want := fmt.Sprintln(m.Config.QPS, m.Config.Burst, m.Config.UserAgent, m.Config.Timeout), "7 9 platform/v3 1h0m0s\n"; got != want {
+		got := fmt.Sprintln(m.Config.QPS, m.Config.Burst, m.Config.UserAgent, m.Config.Timeout)
+		if want := "7 9 platform/v3 1h0m0s\n"; got != want {
 			t.Errorf("got the QPS, burst, user agent and timeout %q, want %q", got, want)
 		}
 	})
@@ -483,14 +490,15 @@ func TestClusterOutlivesTheReconcilesThatStopWithIt(t *testing.T) {
 		east, err := r.AddCluster(parent, "east", clusterConfig(newAPIServer()))
 		checkError(t, "AddCluster", err, "")
 		lastRead := errRunning
-		err = r.Add(parent, "copy", controller.Options{}, func(scope *informer.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc) {
+		setUp := func(scope *informer.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc) {
 			copies := informer.Namespaced[*corev1.Secret](scope.In(east), secrets, informer.Options{})
 			return reconcileWebApps(func(context.Context, cache.ObjectName) (controller.Result, error) {
 				time.Sleep(10 * time.Second)
 				lastRead = copies.ListError("prod", nil)
 				return controller.Result{}, nil
 			})(scope, q)
-		})
+		}
+		err = r.Add(parent, "copy", controller.Options{}, setUp)
 		checkError(t, "Add", err, "")
 		r.start()
 
@@ -543,9 +551,10 @@ func TestExplainAsksTheControllerOfTheNamespace(t *testing.T) {
 		server.reject(func(r request) bool { return r.namespace == "forbidden" })
 		r := newReplica(t, server)
 		for _, namespace := range []string{"allowed", "forbidden"} {
-			r.mustAdd(namespace, controller.Options{}, func(scope *informer.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc) {
+			setUp := func(scope *informer.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc) {
 				return informer.Namespaced[*corev1.Secret](scope, secrets, informer.Options{Namespace: namespace}), succeed
-			})
+			}
+			r.mustAdd(namespace, controller.Options{}, setUp)
 		}
 
 		r.start()

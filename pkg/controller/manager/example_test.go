@@ -23,7 +23,8 @@ func Example() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 
-	m, err := manager.New(&manager.Options{Name: "example", Config: &rest.Config{Host: server.URL}, DisableLeaderElection: true, DisableCanary: true})
+	config := &rest.Config{Host: server.URL}
+	m, err := manager.New(&manager.Options{Name: "example", Config: config, DisableLeaderElection: true, DisableCanary: true})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -188,9 +188,13 @@ const (
 
 // get calls the handler that Run would serve at an address.
 func (r *replica) get(address, path string) *httptest.ResponseRecorder {
-	handler := map[string]http.Handler{healthAddress: r.HealthHandler(), metricsAddress: r.MetricsHandler(), debugAddress: r.DebugHandler()}[address]
+	handlers := map[string]http.Handler{
+		healthAddress:  r.HealthHandler(),
+		metricsAddress: r.MetricsHandler(),
+		debugAddress:   r.DebugHandler(),
+	}
 	response := httptest.NewRecorder()
-	handler.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "http://"+address+path, nil))
+	handlers[address].ServeHTTP(response, httptest.NewRequest(http.MethodGet, "http://"+address+path, nil))
 	return response
 }
 

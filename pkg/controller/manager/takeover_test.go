@@ -171,12 +171,13 @@ func TestUnconfirmedCacheHoldsUpOnlyItsKeysAndIsReported(t *testing.T) {
 				server.put(t, "webapps", webApp("test", "web"))
 				release := holdLease(t, server)
 				r, reconciled := newReplica(t, server, "--namespaces=prod,test"), new(reconcileLog)
-				r.mustAdd("reader", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+				setUp := func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
 					primary := informer.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
 					primary.AddEventHandler(queue.EnqueueSelf())
 					informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{})
 					return primary, reconciled.recordAs("reader")
-				})
+				}
+				r.mustAdd("reader", controller.Options{}, setUp)
 				r.addController("other", controller.Options{}, reconciled.recordAs("other"))
 				logger := ktesting.NewLogger(ktesting.NopTL{}, ktesting.NewConfig(ktesting.BufferLogs(true), ktesting.Verbosity(0)))
 				r.startWithContext(klog.NewContext(t.Context(), logger))

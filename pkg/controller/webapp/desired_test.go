@@ -56,7 +56,9 @@ func TestPortsAndTheReadinessProbeFollowTheSpec(t *testing.T) {
 		"UDP comes first":                 {`ports: [{port: 53, protocol: UDP}, {port: 81}]`, []int32{8080}, "53->53 81->81", "81"},
 		"only UDP":                        {`ports: [{port: 53, protocol: UDP}]`, []int32{8080}, "53->53", ""},
 		"a sidecar has a probe":           {sidecar(`readinessProbe: {exec: {}}`), []int32{8080}, "8080->http", ""},
-		"a second container has a probe":  {`template: {spec: {containers: [{}, {readinessProbe: {exec: {}}}]}}`, []int32{8080}, "8080->http", ""},
+		"a second container has a probe": {
+			`template: {spec: {containers: [{}, {readinessProbe: {exec: {}}}]}}`, []int32{8080}, "8080->http", "",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			app := newApp("{" + test.spec + "}")

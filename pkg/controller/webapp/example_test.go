@@ -20,7 +20,8 @@ import (
 func ExampleNew() {
 	factory, queue := informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}), controller.NewQueue("webapp", controller.Options{})
 	defer queue.ShutDown()
-	c := webapp.New(kubefake.NewClientset(), fake.NewSimpleClientset(), factory.NewScope(context.Background()), queue, &record.FakeRecorder{})
+	scope := factory.NewScope(context.Background())
+	c := webapp.New(kubefake.NewClientset(), fake.NewSimpleClientset(), scope, queue, &record.FakeRecorder{})
 	for _, i := range factory.Informers() {
 		fmt.Println(i.Resource().Resource)
 	}

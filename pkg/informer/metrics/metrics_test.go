@@ -28,8 +28,9 @@ func TestInformersOfOneResourceGetSeriesOfTheirOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		monitor, registry := &informer.Monitor{}, prometheus.NewPedanticRegistry()
 		registry.MustRegister(NewCollector(monitor))
+		services := corev1.SchemeGroupVersion.WithResource("services")
 		for _, namespace := range []string{"a", "b", "a", "a"} {
-			i, err := informer.New[*corev1.Service](&rest.Config{Transport: unreachable{}}, corev1.SchemeGroupVersion.WithResource("services"),
+			i, err := informer.New[*corev1.Service](&rest.Config{Transport: unreachable{}}, services,
 				informer.Options{Monitor: monitor, Namespace: namespace})
 			if err != nil {
 				t.Fatal(err)
