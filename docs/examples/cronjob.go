@@ -45,12 +45,10 @@ func (c clients) setUpCronJob(scope *informer.Scope, queue *controller.Queue) (m
 func (c cronJobController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 	cron, err := c.crons.CronJobs(key.Namespace).Get(key.Name)
 	switch {
-	case apierrors.IsNotFound(err):
+	case apierrors.IsNotFound(err), err == nil && cron.DeletionTimestamp != nil:
 		return controller.Result{}, nil
 	case err != nil:
 		return controller.Result{}, err
-	case cron.DeletionTimestamp != nil:
-		return controller.Result{}, nil
 	}
 
 	// List includes a Job that the previous reconcile has created, even if the watch has not delivered it yet.

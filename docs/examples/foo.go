@@ -45,12 +45,10 @@ func (c clients) setUpFoo(scope *informer.Scope, queue *controller.Queue) (manag
 func (c fooController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 	foo, err := c.foos.Foos(key.Namespace).Get(key.Name)
 	switch {
-	case apierrors.IsNotFound(err): // the garbage collector deletes the Deployment
+	case apierrors.IsNotFound(err), err == nil && foo.DeletionTimestamp != nil: // the garbage collector deletes the Deployment
 		return controller.Result{}, nil
 	case err != nil: // undecodable: the log and /debug/explain have the fix
 		return controller.Result{}, err
-	case foo.DeletionTimestamp != nil:
-		return controller.Result{}, nil
 	}
 
 	deployment, err := c.deployments.Apply(ctx, foo, foo.Deployment()) // no request unless something has changed

@@ -3,7 +3,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"time"
 
@@ -37,9 +36,7 @@ func main() {
 	flag.Parse()
 
 	m, err := manager.New(options)
-	if err != nil {
-		klog.Exit(err)
-	}
+	exitOnError(err)
 	// Clientsets from m.Config write only while this process is the leader, and listers see their writes at once.
 	c := clients{
 		kube:    kubernetes.NewForConfigOrDie(m.Config),
@@ -49,13 +46,13 @@ func main() {
 	}
 	ctx := context.Background()
 	backoff := controller.NewCappedRateLimiter[cache.ObjectName](time.Second, time.Minute) // spares the billing system while it is down
-	err = errors.Join(
-		m.Add(ctx, "foo", controller.Options{}, c.setUpFoo),
-		m.Add(ctx, "cronjob", controller.Options{}, c.setUpCronJob),
-		m.Add(ctx, "tenant", controller.Options{RateLimiter: backoff}, c.setUpTenant))
-	if err == nil {
-		err = m.Run(ctx) // returns nil after SIGTERM
-	}
+	exitOnError(m.Add(ctx, "foo", controller.Options{}, c.setUpFoo))
+	exitOnError(m.Add(ctx, "cronjob", controller.Options{}, c.setUpCronJob))
+	exitOnError(m.Add(ctx, "tenant", controller.Options{RateLimiter: backoff}, c.setUpTenant))
+	exitOnError(m.Run(ctx)) // returns nil after SIGTERM
+}
+
+func exitOnError(err error) {
 	if err != nil {
 		klog.Exit(err)
 	}

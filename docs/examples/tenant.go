@@ -63,9 +63,8 @@ func (c tenantController) reconcile(ctx context.Context, key cache.ObjectName) (
 	case tenant.DeletionTimestamp != nil:
 		return controller.Result{}, c.finalize(ctx, tenant)
 	}
-	// The finalizer comes first, or a deletion right after provisioning would leak the account.
 	if tenant, err = finalizer.Add(ctx, client, tenant, api.BillingFinalizer); err != nil {
-		return controller.Result{}, err
+		return controller.Result{}, err // do not provision without the finalizer, or a deletion would leak the account
 	}
 
 	state := status.Ready("Provisioned", "the quotas and the account exist")
