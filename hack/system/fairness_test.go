@@ -49,11 +49,16 @@ func TestOtherTenantsConvergeWhileADependencyHangsForOne(t *testing.T) {
 	})
 
 	// The workers that are now free go to the stuck tenant as well, and the debug endpoints say so.
-	queue := healthy.waitForResponse("http://"+o.DebugAddress+"/debug/queue", "4 processing on 4 workers", "namespace  "+stuck.ns)
-	_, queued, _ := strings.Cut(queue, "Queued ")
-	waiting := strings.Fields(queued)[1]
-	healthy.waitForResponse("http://"+o.DebugAddress+"/debug/explain?key="+waiting,
-		"has waited for a worker", "the workers are held by "+stuck.ns+"/")
+	poll.Eventually(t, "the explanation of a queued key", func() error {
+		queue := get("http://" + o.DebugAddress + "/debug/queue")
+		if err := contains(queue, "4 processing on 4 workers", "namespace  "+stuck.ns, "Queued "); err != nil {
+			return err
+		}
+		_, queued, _ := strings.Cut(queue, "Queued ")
+		next := strings.Fields(queued)[1] // it still starts if a worker has yet to return from the healthy tenant
+		return contains(get("http://"+o.DebugAddress+"/debug/explain?key="+next),
+			"has waited for a worker", "the workers are held by "+stuck.ns+"/")
+	})
 }
 
 func (f *fixture) createLabeledConfigMaps(count int, labels map[string]string) {

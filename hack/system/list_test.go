@@ -286,9 +286,12 @@ func TestIntoAFactoryForOneNamespaceAndLabel(t *testing.T) {
 	factory.Start(t.Context().Done())
 
 	core := factory.Core().V1()
-	for _, i := range []cache.SharedIndexInformer{core.ConfigMaps().Informer(), core.Namespaces().Informer()} {
-		poll.Eventually(t, fmt.Sprint("the sync of ", i), i.(*informer.Informer).SyncError)
-		f.check(fmt.Sprint("the number of ", i), equal(len(i.GetStore().List()), 1))
+	for name, i := range map[string]cache.SharedIndexInformer{
+		"ConfigMaps": core.ConfigMaps().Informer(),
+		"Namespaces": core.Namespaces().Informer(),
+	} {
+		poll.Eventually(t, "the sync of the "+name, func() error { return equal(i.HasSynced(), true) })
+		f.check("the number of "+name, equal(len(i.GetStore().List()), 1))
 	}
 }
 

@@ -67,7 +67,7 @@ func TestSituations(t *testing.T) {
 		},
 		"foreign child": {
 			func(f *fixture) { f.createService("web", 80); f.createApp() },
-			[]string{`blocked: services "web" already exists, controlled by nobody and not by WebApp web. Delete it`, fixTheCause},
+			[]string{`blocked: services "web" already exists, controlled by nobody and not by WebApp web. It may be in use`, fixTheCause},
 		},
 		"quota": {
 			(*fixture).limitPods,
@@ -82,7 +82,7 @@ func TestSituations(t *testing.T) {
 		},
 		"rollout stuck": {
 			(*fixture).rollOutWhatIsNeverReady,
-			[]string{"blocked: pod web-", " runs, but is not ready: the probe fails\n", "→ kubectl describe pod web-", " -n $ns"},
+			[]string{"blocked: pod web-", ": Running, and not ready. the probe fails\n", "→ kubectl describe pod web-", " -n $ns"},
 		},
 		"rollout paused": {
 			(*fixture).pause,

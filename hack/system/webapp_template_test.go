@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/diff"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/yaml"
 
 	"github.com/steadwatch/steadwatch/hack/poll"
@@ -111,6 +112,10 @@ func checkGeneratedTemplates(t *testing.T, count int) {
 			f.must(err)
 			want := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "new"}, Spec: got.Spec}
 			want.Spec.Template.Spec = app.Spec.Template.Spec
+			if !strings.Contains(pod, "readinessProbe") {
+				want.Spec.Template.Spec.Containers[0].ReadinessProbe = &corev1.Probe{
+					ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(80)}}}
+			}
 			want, err = deployments.Create(f.Context(), want, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 			f.must(err)
 			if withoutEmptyStructs(want.Spec) != withoutEmptyStructs(got.Spec) {
@@ -161,7 +166,7 @@ func TestConfigMapOfTemplateRollsPods(t *testing.T) {
 	}
 }
 
-// The Deployment is the one that the controller applied before spec.template existed.
+// The Deployment is spelled out, because a controller that applies another pod template rolls the pods of every WebApp.
 func TestUpgradeKeepsThePodTemplate(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))
@@ -190,6 +195,7 @@ spec:
       - name: app
         image: web:1
         ports: [{name: http, containerPort: 8080, protocol: TCP}]
+        readinessProbe: {tcpSocket: {port: 8080}}
         envFrom: [{configMapRef: {name: settings}}]`, owner), metav1.PatchOptions{FieldManager: "steadwatch-webapp"})
 	f.must(err)
 	f.startControllers()
