@@ -28,7 +28,7 @@ spec: {unschedulable: false}
 func TestCordon(t *testing.T) {
 	ctx, cp := t.Context(), controlplane.ForTest(t, controlplane.Config{})
 	kube := kubernetes.NewForConfigOrDie(cp.Config())
-	options := &manager.Options{Name: "cordon", Config: cp.Config()}
+	options := &manager.Options{Name: "cordon", Config: cp.Config(), DisableLeaderElection: true, DisableCanary: true}
 	result := make(chan error)
 	go func() { result <- run(ctx, options) }()
 	t.Cleanup(func() {
