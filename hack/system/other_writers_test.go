@@ -139,7 +139,8 @@ func (f *fixture) orphanAndAdopt() {
 				[]byte(removeOwners), metav1.PatchOptions{})
 			f.must(err)
 		}
-		_, err := owners.Patch(f.Context(), "web", types.MergePatchType, []byte(`{"metadata": {"finalizers": null}}`), metav1.PatchOptions{})
+		_, err := owners.Patch(f.Context(), "web", types.MergePatchType, []byte(`{"metadata": {"finalizers": null}}`),
+			metav1.PatchOptions{})
 		f.must(err)
 		x.create()
 		waitForOwnedChildren()

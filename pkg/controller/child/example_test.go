@@ -20,7 +20,8 @@ func Example() {
 	kube, factory := fake.NewClientset(), informer.NewFactory(&rest.Config{}, informer.FactoryOptions{})
 
 	// In the controller's constructor:
-	cached := informer.Namespaced[*corev1.ConfigMap](factory.NewScope(context.Background()), corev1.SchemeGroupVersion.WithResource("configmaps"),
+	scope := factory.NewScope(context.Background())
+	cached := informer.Namespaced[*corev1.ConfigMap](scope, corev1.SchemeGroupVersion.WithResource("configmaps"),
 		informer.Options{Transform: child.TrimMetadata})
 	configMaps := child.NewSet(corev1.SchemeGroupVersion.WithKind("Service"), cached, kube.CoreV1().ConfigMaps, "addresses")
 

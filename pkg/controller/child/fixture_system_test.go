@@ -59,7 +59,8 @@ func newFixture(t *testing.T, resource schema.GroupVersionResource) *fixture {
 		resource: resource,
 		kube:     kubernetes.NewForConfigOrDie(control.Config()),
 		other:    dynamic.NewForConfigOrDie(control.Config()).Resource(resource).Namespace(namespace),
-		cached:   informer.Namespaced[object](informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}).NewScope(t.Context()), resource, informer.Options{}),
+		cached: informer.Namespaced[object](informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}).NewScope(t.Context()),
+			resource, informer.Options{}),
 	}
 	owner := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "owner"}}
 	owner, err := f.kube.CoreV1().ServiceAccounts(namespace).Create(t.Context(), owner, metav1.CreateOptions{})

@@ -98,7 +98,8 @@ func TestOwnerIsConfirmedBeforeAChildIsCreatedAgain(t *testing.T) {
 func TestChildOfALostGenerationDoesNotBlockItsOwner(t *testing.T) {
 	f, ctx := newFixture(t, secrets), t.Context()
 	factory := informer.NewFactory(plane.ForTest(t).Config(), informer.FactoryOptions{Namespaces: []string{f.owner.Namespace}})
-	informer.Namespaced[*corev1.ServiceAccount](factory.NewScope(t.Context()), corev1.SchemeGroupVersion.WithResource("serviceaccounts"), informer.Options{})
+	informer.Namespaced[*corev1.ServiceAccount](factory.NewScope(t.Context()),
+		corev1.SchemeGroupVersion.WithResource("serviceaccounts"), informer.Options{})
 	cached := informer.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secrets, informer.Options{})
 	set := child.NewSet(ownerKind, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
 	startInformers(t, factory)

@@ -74,7 +74,8 @@ func TestCreatedJobIsListedAtOnceAndPrunedWithItsPod(t *testing.T) {
 	config.Wrap(watches.wrap)
 	factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: []string{f.owner.Namespace}})
 	kube := kubernetes.NewForConfigOrDie(factory.ClientConfig())
-	cached := informer.Namespaced[*batchv1.Job](factory.NewScope(t.Context()), batchv1.SchemeGroupVersion.WithResource("jobs"), informer.Options{})
+	scope := factory.NewScope(t.Context())
+	cached := informer.Namespaced[*batchv1.Job](scope, batchv1.SchemeGroupVersion.WithResource("jobs"), informer.Options{})
 	jobs := child.NewSet(ownerKind, cached, kube.BatchV1().Jobs, fieldManager)
 	startInformers(t, factory)
 
@@ -166,7 +167,8 @@ func TestChildOfAnotherNameOrScopeIsRecreated(t *testing.T) {
 	factory := informer.NewFactory(control.Config(), informer.FactoryOptions{})
 	owners := informer.ClusterScoped[*corev1.Namespace](factory.NewScope(t.Context()), corev1.SchemeGroupVersion.WithResource("namespaces"),
 		informer.Options{LabelSelector: corev1.LabelMetadataName + "=" + namespace})
-	cachedRoles := informer.ClusterScoped[*rbacv1.ClusterRole](factory.NewScope(t.Context()), rbacv1.SchemeGroupVersion.WithResource("clusterroles"),
+	scope := factory.NewScope(t.Context())
+	cachedRoles := informer.ClusterScoped[*rbacv1.ClusterRole](scope, rbacv1.SchemeGroupVersion.WithResource("clusterroles"),
 		informer.Options{})
 	cachedSecrets := informer.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secrets, informer.Options{})
 
