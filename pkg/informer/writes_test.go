@@ -312,6 +312,18 @@ func TestWriteToAResourceThatIsNotServedIsSettled(t *testing.T) {
 	})
 }
 
+func TestInvalidRequestDoesNotDisturbWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		w := newWriter(t, server, Options{})
+		Namespaced[*Widget](w.factory.NewScope(t.Context()), widgets, Options{LabelSelector: "a in"})
+		server.intercept(respondWith(http.StatusCreated, widget("a", "u", 11, validSpec), writeRequest))
+
+		w.write(http.MethodPost, "", "{}")
+		w.wantObject("a", "version 11")
+	})
+}
+
 // The path of every namespaced object begins like that of its Namespace.
 func TestWriteConcernsOnlyTheInformersOfItsResource(t *testing.T) {
 	namespaces := newTestInformer[*corev1.Namespace](t, &rest.Config{}, corev1.SchemeGroupVersion.WithResource("namespaces"), Options{})
