@@ -164,6 +164,21 @@ func TestInvalidRequestAffectsOnlyItself(t *testing.T) {
 	})
 }
 
+func TestStatusOfAnInvalidRequestHasItsError(t *testing.T) {
+	for want, o := range map[string]Options{
+		"unable to parse":      {LabelSelector: "a in"},
+		"must not be negative": {IdleTimeout: -time.Second},
+	} {
+		scope := NewFactory(&rest.Config{}, FactoryOptions{}).NewScope(t.Context())
+
+		status := Namespaced[*Widget](scope, widgets, o).Informers()[0].Status()
+
+		if !strings.Contains(status.Error, want) {
+			t.Errorf("got the status error %q, want one with %q", status.Error, want)
+		}
+	}
+}
+
 func TestListerOfALateRequestFailsUntilItHasSynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10)))
