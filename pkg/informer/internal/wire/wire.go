@@ -8,6 +8,10 @@
 //   - [Raw.Unmarshal] accepts what client-go's decoder accepts, and makes the same object. The one exception is a Quantity
 //     so large that parsing it would take hours.
 //   - [Raw.Describe] always returns the metadata that can still be read, and text of a bounded length.
+//
+// # Limits
+//
+// It reads neither CBOR nor YAML. Only for JSON does a [Failure] name the invalid field and have conditions.
 package wire
 
 import (
@@ -82,7 +86,7 @@ func EncodingOf(contentType string) Encoding {
 }
 
 // detectEncoding waits for the first byte of a response. In protobuf, a list starts with "k8s" and a watch with the
-// length of an event as four bytes, the first of which is 0 or close to it.
+// length of an event as four bytes, the first of which is 0 or close to it. JSON has no byte below the tab.
 func detectEncoding(r *bufio.Reader) Encoding {
 	if first, err := r.Peek(1); err == nil && (first[0] == 'k' || first[0] < '\t') {
 		return protobufEncoding{}
