@@ -9,13 +9,17 @@
 //   - A healthy watch ends before its idle timeout, however quiet the resource is.
 //   - While [Client.RunProbes] runs, an HTTP/2 connection to an API server that has lost etcd is closed within 95
 //     seconds. If the next one is no better, [Connection.Err] reports that within 20 more, until a consistent read succeeds.
+//
+// # Limits
+//
+// Over HTTP/1.1, a probe tests only its own connection. If the config has a Transport, closing a connection also fails the
+// requests that other clients have in flight on it.
 package apiserver
 
 import (
 	"context"
 	"errors"
 	"io"
-	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -73,16 +77,13 @@ func (c Client) List(ctx context.Context, expected int, decode DecodeFunc,
 			if list.Continue == "" {
 				return list, nil
 			}
-			growth := min(pageDuration.Seconds()/time.Since(start).Seconds(), maxPageGrowth)
-			limit = min(int64(float64(limit)*growth)+1, maxPageSize)
+			limit = nextPageSize(limit, time.Since(start))
 			continue
 		}
 
 		onError(err)
-		// Start over if the continue token has expired, or keeps being rejected, as after a restore of etcd.
-		rejected := delay == maxRetryDelay && isAPIError(err) && !apierrors.IsTooManyRequests(err)
-		if apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || rejected {
-			list = &internalversion.List{}
+		if isContinueTokenUseless(err, delay) {
+			list = &internalversion.List{} // start over
 		}
 		if received := int64(len(page.Items)); received > 0 || apierrors.IsTimeout(err) {
 			limit = max(received*3/4, 1) // the page may have taken too long
@@ -92,6 +93,19 @@ func (c Client) List(ctx context.Context, expected int, decode DecodeFunc,
 		}
 		delay = min(2*delay, maxRetryDelay)
 	}
+}
+
+// nextPageSize returns the size of a page that should take pageDuration, given how long one of the previous size took.
+func nextPageSize(previous int64, took time.Duration) int64 {
+	growth := min(pageDuration.Seconds()/took.Seconds(), maxPageGrowth)
+	return min(int64(float64(previous)*growth)+1, maxPageSize)
+}
+
+// isContinueTokenUseless reports whether the token has expired, or is still rejected when the backoff has reached its maximum,
+// as it is after a restore of etcd.
+func isContinueTokenUseless(err error, backoff time.Duration) bool {
+	isRejected := isAPIError(err) && !apierrors.IsTooManyRequests(err)
+	return apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || (isRejected && backoff == maxRetryDelay)
 }
 
 // listPage returns one page, or with an error the items that arrived before it.
@@ -114,8 +128,11 @@ func (c Client) listPage(ctx context.Context, o metav1.ListOptions, decode Decod
 // ListOne lists the object with a key, if it matches the selectors, and returns the resourceVersion of that list. Unlike
 // a GET, that needs no other permission than an informer has. It does not retry.
 func (c Client) ListOne(ctx context.Context, key cache.ObjectName, visit func(wire.Raw)) (resourceVersion string, _ error) {
-	byName := fields.OneTermEqualSelector("metadata.name", key.Name).String()
-	c.Namespace, c.FieldSelector = key.Namespace, strings.TrimPrefix(c.FieldSelector+","+byName, ",")
+	c.Namespace = key.Namespace
+	if c.FieldSelector != "" {
+		c.FieldSelector += ","
+	}
+	c.FieldSelector += fields.OneTermEqualSelector("metadata.name", key.Name).String()
 	body, err := c.openList(ctx, metav1.ListOptions{})
 	if err != nil {
 		return "", err
@@ -135,7 +152,8 @@ func (c Client) openList(ctx context.Context, o metav1.ListOptions) (io.ReadClos
 	return listBody{body, c.Connection}, nil
 }
 
-// listBody postpones probes for as long as it delivers. One that failed behind a large list would also end that list.
+// listBody postpones probes for as long as it delivers. A probe might time out behind a large list, and would then close
+// the connection of that list.
 type listBody struct {
 	io.ReadCloser
 	connection *Connection
@@ -155,19 +173,25 @@ func (c Client) get(ctx context.Context, o metav1.ListOptions) (io.ReadCloser, e
 	o.FieldSelector = c.FieldSelector
 	o.ShardSelector = c.ShardSelector
 
-	accept := runtime.ContentTypeJSON
-	if c.MetadataOnly {
-		as := ";g=meta.k8s.io;v=v1;as=PartialObjectMetadata"
-		if !o.Watch {
-			as += "List"
-		}
-		accept = runtime.ContentTypeProtobuf + as + "," + runtime.ContentTypeJSON + as + "," + accept
-	} else if c.Protobuf {
-		accept = runtime.ContentTypeProtobuf + "," + accept
-	}
 	// The callers retry. client-go would wait for as long as a Retry-After header says, and report nothing.
 	return c.Connection.rest.Get().Namespace(c.Namespace).Resource(c.Resource).MaxRetries(0).
-		SetHeader("Accept", accept).VersionedParams(&o, metav1.ParameterCodec).Stream(ctx)
+		SetHeader("Accept", c.accept(o.Watch)).VersionedParams(&o, metav1.ParameterCodec).Stream(ctx)
+}
+
+// accept returns the Accept header of a request. Plain JSON comes last, because every server has it.
+func (c Client) accept(isWatch bool) string {
+	const protobuf, json = runtime.ContentTypeProtobuf, runtime.ContentTypeJSON
+	switch {
+	case c.MetadataOnly:
+		as := ";g=meta.k8s.io;v=v1;as=PartialObjectMetadata"
+		if !isWatch {
+			as += "List"
+		}
+		return protobuf + as + "," + json + as + "," + json
+	case c.Protobuf:
+		return protobuf + "," + json
+	}
+	return json
 }
 
 // isAPIError reports whether err is a response, as opposed to a failure of the connection.

@@ -40,8 +40,8 @@ type Connection struct {
 	rest        *rest.RESTClient
 	dialer      *connrotation.Dialer // knows the open TCP connections
 	openWatches atomic.Int32
-	silentConn  atomic.Pointer[net.Conn] // the latest that a silent watch has closed
-	prober      chan struct{}            // held by the one Client that sends the next probe
+	silentConn  atomic.Pointer[net.Conn] // the latest TCP connection that was closed because of a silent watch
+	prober      chan struct{}            // a lock, held by the Client that sends the next probe
 
 	mu    sync.Mutex
 	probe probeState
@@ -49,14 +49,15 @@ type Connection struct {
 
 // probeState starts over whenever a consistent read succeeds.
 type probeState struct {
-	due            time.Time
-	timeout, delay time.Duration // of the next probe, and after it if it fails
-	failures       int
-	err            error // of the latest failure
+	due      time.Time
+	timeout  time.Duration // of the next probe
+	delay    time.Duration // between that probe and the one after it, if it fails
+	failures int
+	err      error // of the latest failure
 }
 
 // Connect returns a Connection that no other client of config shares, unless config has a Transport. It sends no request.
-// The result is never nil.
+// With an error it still returns a Connection, whose Err and Close work.
 func Connect(config *rest.Config, version schema.GroupVersion) (_ *Connection, err error) {
 	config = rest.CopyConfig(config)
 	config.GroupVersion = &version
@@ -73,7 +74,7 @@ func Connect(config *rest.Config, version schema.GroupVersion) (_ *Connection, e
 	}
 	c := &Connection{dialer: connrotation.NewDialer(config.Dial), prober: make(chan struct{}, 1)}
 	config.Dial = c.dialer.DialContext
-	c.recordRead()
+	c.recordRead() // schedules the first probe
 	c.rest, err = rest.RESTClientFor(config)
 	return c, err
 }
@@ -139,13 +140,14 @@ func (c Client) RunProbes(ctx context.Context) {
 
 func (c Client) probeWhenDue(ctx context.Context) {
 	state := c.Connection.probeState()
-	for ; time.Now().Before(state.due); state = c.Connection.probeState() { // lists postpone it
+	for time.Now().Before(state.due) {
 		if !sleep(ctx, time.Until(state.due)) {
 			return
 		}
+		state = c.Connection.probeState() // a list may have postponed the probe
 	}
 	switch err := c.probe(ctx, state.timeout); {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil: // this process has ended the probe
 	case err == nil:
 		c.Connection.recordRead()
 	default:
@@ -157,7 +159,8 @@ func (c Client) probeWhenDue(ctx context.Context) {
 // probe sends the smallest consistent read, and closes the connection if that fails.
 func (c Client) probe(ctx context.Context, timeout time.Duration) error {
 	c.MetadataOnly = true
-	c.LabelSelector, c.ShardSelector = "", "" // the server might scan all objects for a match; RBAC may need the field selector
+	// With a selector, the server might scan all objects for a match. The field selector stays, because RBAC may require it.
+	c.LabelSelector, c.ShardSelector = "", ""
 	requestCtx, idle := startIdleTimer(ctx, timeout, func(*idleTimer) {})
 	body, err := idle.guard(c.get(requestCtx, metav1.ListOptions{Limit: 1}))
 	if err == nil {

@@ -26,7 +26,7 @@ const (
 )
 
 var (
-	// ErrNoResponse means that a watch was silent before it had even begun.
+	// ErrNoResponse means that not even the response headers of a watch have arrived within the idle timeout.
 	ErrNoResponse = errors.New("no response to a watch")
 	// ErrCannotConnect means that Client.Watch has run out of retries.
 	ErrCannotConnect = errors.New("cannot open a watch")
@@ -39,9 +39,9 @@ type Watch struct {
 	start     time.Time
 	delivered atomic.Bool
 
-	connection   *Connection
-	idle         *idleTimer
-	closedBefore *net.Conn // the Connection's silentConn at the start
+	connection        *Connection
+	idle              *idleTimer
+	silentConnAtStart *net.Conn // what connection.silentConn was then
 }
 
 // Watch opens a watch, which the API server is asked to end just before the idle timeout. So even the watch of a quiet
@@ -54,7 +54,7 @@ func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout tim
 	o.Watch, o.TimeoutSeconds = true, new(timeoutSeconds(idleTimeout))
 	for delay := baseRetryDelay; delay <= maxRetryDelay; delay *= 2 {
 		requestCtx, idle := startIdleTimer(ctx, idleTimeout, c.Connection.closeSilent)
-		w := &Watch{start: time.Now(), connection: c.Connection, idle: idle, closedBefore: c.Connection.silentConn.Load()}
+		w := &Watch{start: time.Now(), connection: c.Connection, idle: idle, silentConnAtStart: c.Connection.silentConn.Load()}
 		body, err := idle.guard(c.get(requestCtx, o))
 		if err == nil {
 			w.body, w.reader = body, bufio.NewReader(watchBody{body})
@@ -77,8 +77,9 @@ func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout tim
 
 // timeoutSeconds is 27 or 28 for an idle timeout of 30 seconds. It varies, so that informers do not stay in step.
 func timeoutSeconds(idleTimeout time.Duration) int64 {
-	longest, jitter := (idleTimeout-idleTimeout/15)/time.Second, idleTimeout/30/time.Second
-	return int64(longest - rand.N(jitter+1))
+	margin, jitter := idleTimeout/15, idleTimeout/30
+	longest, mostJitter := int64((idleTimeout-margin)/time.Second), int64(jitter/time.Second)
+	return longest - rand.N(mostJitter+1)
 }
 
 // Next returns the next event, or io.EOF however the watch has ended. Any other error means that the response is no watch.
@@ -90,18 +91,23 @@ func (w *Watch) Next() (watch.EventType, wire.Raw, error) {
 	return eventType, raw, err
 }
 
-// Close must be called once. It ends the watch, and reports whether it has worked: it has not gone silent, and it has either delivered
-// something or stayed open for a while.
+// Close must be called once. It ends the watch, and reports whether it has worked: it has not gone silent, and it has either
+// delivered something or stayed open for a while.
 func (w *Watch) Close() (worked bool) {
 	w.body.Close()
 	w.connection.openWatches.Add(-1)
 	return !w.WasSilent() && (w.delivered.Load() || time.Since(w.start) >= minWatchDuration)
 }
 
-// WasSilent reports whether the idle timeout has ended the watch. It is also true if that of another watch has closed their
-// connection, before this one could tell. It is false for a watch that began afterwards: Go hands a closed connection out until
-// it has noticed.
+// WasSilent reports whether an idle timeout has ended the watch: its own, or that of another watch on the same TCP connection.
 func (w *Watch) WasSilent() bool {
+	if w.idle.expired.Load() {
+		return true
+	}
 	own, silent := w.idle.conn.Load(), w.connection.silentConn.Load()
-	return w.idle.expired.Load() || own != nil && silent != w.closedBefore && silent != nil && *own == *silent
+	if own == nil || silent == nil {
+		return false
+	}
+	// A connection that was closed before this watch began says nothing about it. Go hands one out until it has noticed that.
+	return *own == *silent && silent != w.silentConnAtStart
 }
