@@ -44,7 +44,8 @@ func (u *Unsettled) Has(key string) bool {
 // Run calls read for each key until it succeeds, one key at a time, and returns when ctx is canceled.
 func (u *Unsettled) Run(ctx context.Context, read func(context.Context, string) error) {
 	context.AfterFunc(ctx, u.queue.ShutDown)
-	for delay := baseReadDelay; ctx.Err() == nil; {
+	delay := baseReadDelay
+	for ctx.Err() == nil {
 		if err := u.settleNext(ctx, read); err == nil {
 			delay = baseReadDelay
 			continue
@@ -71,7 +72,7 @@ func (u *Unsettled) settleNext(ctx context.Context, read func(context.Context, s
 		u.queue.Add(key) // behind the others, in case only this one fails
 		return err
 	}
-	if u.keys.CompareAndDelete(key, settled) {
+	if u.keys.CompareAndDelete(key, settled) { // or else it was added again during the read, and needs another
 		close(settled.(chan struct{}))
 	}
 	return nil
