@@ -31,7 +31,8 @@ func (c *Checker) RunConfirmations(ctx context.Context) {
 			return
 		case <-c.confirmationRequests:
 		}
-		if requested := c.requested.Load(); c.confirm(ctx) {
+		requested := c.requested.Load() // a later call needs a later read
+		if c.confirm(ctx) {
 			c.confirmed.Store(requested)
 		}
 	}
@@ -39,8 +40,8 @@ func (c *Checker) RunConfirmations(ctx context.Context) {
 
 // confirm returns true once the store has caught up with a consistent read, or false if ctx is canceled first.
 //
-// It compares objects. The resourceVersion of the read would not do: a quiet cache never reaches it, and one that has
-// lost an event does.
+// It compares objects. To wait for the resourceVersion of the read would not do: the cache of a quiet resource never reaches
+// it, and a cache that has lost an event reaches it all the same.
 func (c *Checker) confirm(ctx context.Context) bool {
 	if !pollUntil(ctx, func() bool { return c.cache.HasSynced() || c.tracker.Snapshot().NotInstalled() }) {
 		return false
@@ -53,12 +54,8 @@ func (c *Checker) confirm(ctx context.Context) bool {
 
 	listed := versionsOf(live.Items)
 	hasCaughtUp := func() bool {
-		for key, cached := range versionsOf(c.cache.Store.List()).differentFrom(listed) {
-			hadListedVersion := listed[key] != "" && before[key] == listed[key]
-			hasNewerVersion := cached != before[key] && isOlder(live.ResourceVersion, cached) // an unchanged one predates a restore
-			if !hadListedVersion && !hasNewerVersion {
-				return false
-			}
+		if isBehind(before, versionsOf(c.cache.Store.List()), listed, live.ResourceVersion) {
+			return false
 		}
 		// After a failed request the cache may match, but only a relist gets it out of its backoff.
 		return c.cache.HasAllWrites() && c.tracker.Snapshot().RequestErr == nil
@@ -70,23 +67,42 @@ func (c *Checker) confirm(ctx context.Context) bool {
 		return true
 	}
 	klog.FromContext(ctx).Info("Cache is behind, relisting")
-	return pollUntil(ctx, c.relist())
+	return c.relistAndWait(ctx)
 }
 
-// relist requests a relist. The result reports whether that has reached the store, or has found the resource not served.
-func (c *Checker) relist() (isDone func() bool) {
-	start, versionBefore := time.Now(), c.cache.Store.LastStoreSyncResourceVersion()
-	number := c.tracker.requestRelist()
-	return func() bool {
-		s, version := c.tracker.Snapshot(), c.cache.Store.LastStoreSyncResourceVersion()
-		// After a restore of etcd, the store is ahead of the list until it has been replaced.
-		isStored := version == s.listVersion || version != versionBefore && !isOlder(version, s.listVersion)
-		return s.completedList >= number && isStored || s.NotFoundAt.After(start)
+// isBehind reports whether the store lacks something that a consistent read has listed. before and now are what the store had
+// before that read, and what it has now.
+func isBehind(before, now, listed versions, listVersion string) bool {
+	for key, cached := range now.differentFrom(listed) {
+		hadListedVersion := listed[key] != "" && before[key] == listed[key] // and the watch has moved on since
+		// A version that is ahead of the list counts only if it has just arrived. Otherwise it is from before a restore of etcd.
+		hasNewerVersion := cached != before[key] && isKnownOlder(listVersion, cached)
+		if !hadListedVersion && !hasNewerVersion {
+			return true
+		}
 	}
+	return false
 }
 
-// isOlder is false for resourceVersions that cannot be compared.
-func isOlder(version, than string) bool {
+// relistAndWait returns true once a new list has reached the store or has found the resource not served, or false if ctx is
+// canceled first.
+func (c *Checker) relistAndWait(ctx context.Context) bool {
+	start, versionBefore := time.Now(), c.cache.Store.LastStoreSyncResourceVersion()
+	wantedList := c.tracker.requestRelist()
+	return pollUntil(ctx, func() bool {
+		s, version := c.tracker.Snapshot(), c.cache.Store.LastStoreSyncResourceVersion()
+		if s.NotFoundAt.After(start) {
+			return true
+		}
+		// To be ahead of the list is not enough: after a restore of etcd, the store is ahead until it has been replaced.
+		hasPassedList := version != versionBefore && !isKnownOlder(version, s.listVersion)
+		return s.completedList >= wantedList && (version == s.listVersion || hasPassedList)
+	})
+}
+
+// isKnownOlder is false for resourceVersions that cannot be compared. Unlike for assume.IsOlder, that includes the empty one:
+// here it belongs to a resource that has no resourceVersions, not to a store that has not synced.
+func isKnownOlder(version, than string) bool {
 	order, err := resourceversion.CompareResourceVersion(version, than)
 	return err == nil && order < 0
 }
