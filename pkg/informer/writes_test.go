@@ -338,7 +338,7 @@ func TestWriteConcernsOnlyTheInformersOfItsResource(t *testing.T) {
 		"/apis/metrics.k8s.io/v1/namespaces/n/pods":  nil,
 	} {
 		for _, i := range []*Informer{namespaces.Informer, pods.Informer} {
-			if _, got := newWrite(i, httptest.NewRequest(http.MethodPost, path, nil)); got != (i == want) {
+			if got := newWrite(i, httptest.NewRequest(http.MethodPost, path, nil)) != nil; got != (i == want) {
 				t.Errorf("%s concerns the informer of %v: got %t, want %t", path, i, got, i == want)
 			}
 		}
