@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"reflect"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/features"
-	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/apiserver"
 )
@@ -18,7 +16,7 @@ import (
 // groupRequest is what a scope asks a Factory for, with the Factory's defaults applied.
 type groupRequest struct {
 	resource   schema.GroupVersionResource
-	example    any // a nil pointer
+	example    any // a nil pointer of the objects' type
 	options    Options
 	namespaces []string
 }
@@ -37,6 +35,7 @@ type group struct {
 	uses     []*use
 }
 
+// newGroup returns a group even if the request is invalid, so that its listers can return the error.
 func newGroup(f *Factory, r groupRequest) *group {
 	g := &group{request: r}
 	g.lifetime, g.stop = context.WithCancel(f.lifetime)
@@ -46,66 +45,13 @@ func newGroup(f *Factory, r groupRequest) *group {
 	for sameConnection := range slices.Chunk(r.namespaces, apiserver.MaxClients) {
 		s, err := newSpec(f.config, r.resource, r.example, r.options)
 		g.err = cmp.Or(g.err, err)
-		s.cluster, s.namespaces, s.err = f.Cluster(), r.namespaces, g.err
+		s.cluster = f.Cluster()
+		s.namespaces = r.namespaces
+		s.err = g.err
 		for _, namespace := range sameConnection {
 			s.options.Namespace = namespace
-			g.informers = append(g.informers, newInformer(s))
+			g.informers = append(g.informers, newInformer(s)) // which copies s
 		}
 	}
 	return g
-}
-
-// use is what one scope has added to one group, and what has to go when that scope ends. The Factory's lock guards it.
-type use struct {
-	factory *Factory
-	group   *group
-	scope   *scopeState
-
-	handlers []*handler
-	indexes  scopeIndexes
-	errs     []error // of AddTypedIndexers
-}
-
-// handler is an event handler of one informer.
-type handler struct {
-	cache.ResourceEventHandler
-	informer     *Informer
-	registration cache.ResourceEventHandlerRegistration // nil while the Factory is a standby
-}
-
-// unusable returns why the listers of u cannot be used, or nil. It needs no lock.
-func (u *use) unusable() error {
-	if u.scope.ctx.Err() != nil || u.group.lifetime.Err() != nil {
-		return fmt.Errorf("the informer for %v has stopped: its scope or its factory has ended", u.group.informers[0].spec)
-	}
-	return u.group.err
-}
-
-func (u *use) addHandler(h cache.ResourceEventHandler) {
-	for _, i := range u.group.informers {
-		u.handlers = append(u.handlers, &handler{ResourceEventHandler: h, informer: i})
-	}
-	u.registerHandlers()
-}
-
-// registerHandlers passes those handlers to their informers that have not been passed yet, unless it is too early or too late.
-func (u *use) registerHandlers() {
-	if u.factory.standby || u.unusable() != nil {
-		return
-	}
-	for _, h := range u.handlers {
-		if h.registration == nil {
-			h.registration, _ = h.informer.AddEventHandler(h.ResourceEventHandler) // fails only if the Factory has just ended
-		}
-	}
-}
-
-func (u *use) removeHandlersAndIndexes() {
-	for _, h := range u.handlers {
-		if h.registration != nil {
-			_ = h.informer.RemoveEventHandler(h.registration) // fails only for the registration of another informer
-		}
-	}
-	u.handlers = nil
-	u.indexes.remove(u.group.informers)
 }

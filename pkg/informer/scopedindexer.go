@@ -1,89 +1,12 @@
 package informer
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
-
-	"github.com/steadwatch/steadwatch/pkg/informer/internal/assume"
 )
-
-// scopeIndexes are the indexes that one scope has on one group of informers.
-//
-// client-go cannot remove an index from a store. So these are in mirrors: one cache.Indexer for each informer, which has
-// the same objects as its store, and is dropped with the scope. A mirror gets each change just before the store does.
-type scopeIndexes struct {
-	current atomic.Pointer[indexSet] // nil if there are none; replaced under the Factory's lock, and read without
-}
-
-type indexSet struct {
-	funcs   cache.Indexers
-	mirrors []cache.Indexer // in the order of the informers
-}
-
-func (x *scopeIndexes) add(informers indexer, added cache.Indexers) error {
-	next := indexSet{funcs: cache.Indexers{}}
-	if current := x.current.Load(); current != nil {
-		next = indexSet{funcs: maps.Clone(current.funcs), mirrors: current.mirrors}
-	}
-	for name, index := range added {
-		if next.funcs[name] != nil || informers.GetIndexers()[name] != nil {
-			return fmt.Errorf("there already is an index %q: choose another name", name)
-		}
-		next.funcs[name] = index
-	}
-
-	for n, i := range informers {
-		if n == len(next.mirrors) {
-			next.mirrors = append(next.mirrors, i.source.delivered.addMirror())
-		}
-		_ = next.mirrors[n].AddIndexers(guardIndexes(added, i.failures)) // fails only for a name that is taken
-	}
-	x.current.Store(&next)
-	return nil
-}
-
-func (x *scopeIndexes) remove(informers indexer) {
-	if current := x.current.Swap(nil); current != nil {
-		for n, i := range informers {
-			i.source.delivered.removeMirror(current.mirrors[n])
-		}
-	}
-}
-
-// find returns the set if it has an index of that name, or else nil.
-func (x *scopeIndexes) find(name string) *indexSet {
-	if current := x.current.Load(); current != nil && current.funcs[name] != nil {
-		return current
-	}
-	return nil
-}
-
-// byMirrorIndex is ByIndex for an index of a mirror. Like any other read, it includes this process's writes, and returns no
-// version that Get would not return yet. It may omit an object whose deletion or change the store is just about to get.
-func (i *Informer) byMirrorIndex(mirror cache.Indexer, name string, index cache.IndexFunc, value string) ([]any, error) {
-	matches := func(item any) bool {
-		values, _ := guardIndex(name, index, i.failures)(item) // which never fails
-		return slices.Contains(values, value)
-	}
-	return i.assumed.ListMatching(matches, func() ([]any, error) {
-		items, err := mirror.ByIndex(name, value)
-		if !assume.IsOlder(i.store.LastStoreSyncResourceVersion(), i.source.delivered.latestVersion()) {
-			return items, err
-		}
-		var stored []any
-		for _, item := range items {
-			if item, found, _ := i.store.Get(item); found && matches(item) {
-				stored = append(stored, item)
-			}
-		}
-		return stored, err
-	})
-}
 
 // scopedIndexer is the indexer of a group, with the indexes and the lifetime of one scope.
 //
@@ -193,11 +116,4 @@ func (x scopedIndexer) GetIndexers() cache.Indexers {
 	return indexers
 }
 
-func (x scopedIndexer) AddIndexers(indexers cache.Indexers) error {
-	x.use.factory.mu.Lock()
-	defer x.use.factory.mu.Unlock()
-	if x.use.scope.ctx.Err() != nil { // nothing would remove them
-		return x.use.unusable()
-	}
-	return x.use.indexes.add(x.indexer, indexers)
-}
+func (x scopedIndexer) AddIndexers(indexers cache.Indexers) error { return x.use.addIndexers(indexers) }
