@@ -21,42 +21,63 @@ import (
 // after that Event has expired, which by default takes an hour.
 const (
 	eventPollInterval   = 2 * time.Second  // how often the store is asked for undecodable objects
-	eventRepeatInterval = 16 * time.Minute // how often an Event is created, so that one attempt comes just after its hour
+	eventRepeatInterval = 16 * time.Minute // how often an Event is created; the fourth repetition comes just after it has expired
 	eventRetryInterval  = time.Minute      // after a failure that may pass
 )
 
 // runEvents keeps a Warning Event on each undecodable object, until ctx is canceled.
 func (i *Informer) runEvents(ctx context.Context, source string) {
 	config := rest.CopyConfig(i.spec.config)
-	config.Timeout, config.RateLimiter, config.QPS, config.Burst = time.Minute, nil, rest.DefaultQPS, rest.DefaultBurst
+	config.Timeout = time.Minute
+	config.RateLimiter, config.QPS, config.Burst = nil, rest.DefaultQPS, rest.DefaultBurst // a limit of its own
 	client, err := coreclient.NewForConfig(config)
 	if err != nil {
 		klog.FromContext(ctx).Error(err, "Cannot create a client for Events")
 		return
 	}
 
-	var due map[string]time.Time // by the name of the Event
-	wait.UntilWithContext(ctx, func(ctx context.Context) {
-		previous := due
-		due = map[string]time.Time{}
-		for _, u := range i.undecodable() {
-			event := i.newUndecodableEvent(u, source)
-			if due[event.Name] = previous[event.Name]; time.Now().Before(due[event.Name]) {
-				continue
-			}
-			_, err := client.Events(event.Namespace).Create(ctx, event, metav1.CreateOptions{})
-			if ctx.Err() != nil {
-				return
-			}
-			due[event.Name] = time.Now().Add(eventRepeatInterval)
-			if err != nil && !apierrors.IsAlreadyExists(err) {
-				klog.FromContext(ctx).Error(err, "Cannot create an Event for an undecodable object", "object", klog.KObj(u))
-				if !apierrors.IsForbidden(err) { // as it is without the permission, and in a namespace that is being deleted
-					due[event.Name] = time.Now().Add(eventRetryInterval)
-				}
-			}
+	r := &eventReporter{informer: i, client: client, source: source}
+	wait.UntilWithContext(ctx, r.createDueEvents, eventPollInterval)
+}
+
+// eventReporter creates the Events of one informer.
+type eventReporter struct {
+	informer *Informer
+	client   coreclient.EventsGetter
+	source   string
+	due      map[string]time.Time // when to create each Event again, by its name
+}
+
+func (r *eventReporter) createDueEvents(ctx context.Context) {
+	previous := r.due
+	r.due = map[string]time.Time{} // forgets the objects that were fixed or deleted
+	for _, u := range r.informer.undecodable() {
+		event := r.informer.newUndecodableEvent(u, r.source)
+		if due := previous[event.Name]; time.Now().Before(due) {
+			r.due[event.Name] = due
+			continue
 		}
-	}, eventPollInterval)
+		_, err := r.client.Events(event.Namespace).Create(ctx, event, metav1.CreateOptions{})
+		if ctx.Err() != nil {
+			return
+		}
+		if apierrors.IsAlreadyExists(err) {
+			err = nil // from an earlier attempt, or from another replica
+		}
+		if err != nil {
+			klog.FromContext(ctx).Error(err, "Cannot create an Event for an undecodable object", "object", klog.KObj(u))
+		}
+		r.due[event.Name] = time.Now().Add(nextEventDelay(err))
+	}
+}
+
+// nextEventDelay returns the time until the next attempt to create an Event. Forbidden is not retried early: it means that the
+// permission is missing, or that the namespace is being deleted.
+func nextEventDelay(err error) time.Duration {
+	if err == nil || apierrors.IsForbidden(err) {
+		return eventRepeatInterval
+	}
+	return eventRetryInterval
 }
 
 // newUndecodableEvent derives the Event's name from what it says, so that all replicas create the same one.
