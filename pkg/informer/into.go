@@ -88,7 +88,9 @@ func readFactory(factory any) (namespace string, list metav1.ListOptions, _ erro
 		return "", list, fmt.Errorf("the namespace and selectors of a %T are unknown: "+
 			"pass the generated factory itself, or give its InformerFor an informer from New", factory)
 	}
-	if tweak := *(*func(*metav1.ListOptions))(tweakField.Addr().UnsafePointer()); tweak != nil {
+	// reflect refuses to call an unexported field, so it is read through its address. Its type was checked above.
+	tweak := *(*func(*metav1.ListOptions))(tweakField.Addr().UnsafePointer())
+	if tweak != nil {
 		tweak(&list)
 	}
 	return namespaceField.String(), list, nil
@@ -105,7 +107,7 @@ func isClusterScoped(clientset reflect.Type, example Object) bool {
 			if !returnsInterface(getter) {
 				continue
 			}
-			if lists(getter.Type.Out(0), example) {
+			if listsTypeOf(getter.Type.Out(0), example) {
 				return getter.Type.NumIn() == 0
 			}
 		}
@@ -113,8 +115,8 @@ func isClusterScoped(clientset reflect.Type, example Object) bool {
 	return false
 }
 
-// lists reports whether a generated client's List returns objects of the type of example.
-func lists(client reflect.Type, example Object) bool {
+// listsTypeOf reports whether a generated client's List returns objects of the type of example.
+func listsTypeOf(client reflect.Type, example Object) bool {
 	list, found := client.MethodByName("List")
 	if !found || list.Type.NumOut() == 0 {
 		return false

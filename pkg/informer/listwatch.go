@@ -65,12 +65,13 @@ func (l *listWatch) list(ctx context.Context) (runtime.Object, error) {
 		}
 		return nil
 	}
-	list, err := l.spec.client().List(ctx, 0, decode, func(err error) {
+	onError := func(err error) {
 		l.tracker.RecordError(ctx, err)
 		if l.onListError != nil && ctx.Err() == nil {
 			l.onListError(ctx, err)
 		}
-	})
+	}
+	list, err := l.spec.client().List(ctx, 0, decode, onError)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +115,7 @@ func (l *listWatch) handleWatchError(ctx context.Context, err error) (watch.Inte
 	case errors.Is(err, apiserver.ErrNoResponse): // like any other silent watch
 		l.tracker.RecordSilentWatch(ctx)
 		return watch.NewEmptyWatch(), nil
-	case errors.Is(err, apiserver.ErrCannotConnect): // lists may work, and etcd may have been restored during a long outage
+	case errors.Is(err, apiserver.ErrCannotConnect): // relist: lists may still work, or etcd may have been restored meanwhile
 		return nil, staleness.ErrNeedsRelist
 	}
 	return nil, err
@@ -127,6 +128,7 @@ type eventDecoder struct {
 	watch  *apiserver.Watch
 }
 
+// Decode returns the next event for the Reflector.
 func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	l := d.source
 	eventType, raw, err := d.watch.Next()
@@ -157,7 +159,8 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 
 // Close is called once, before the Reflector continues.
 func (d *eventDecoder) Close() {
-	switch worked := d.watch.Close(); {
+	worked := d.watch.Close()
+	switch {
 	case d.ctx.Err() != nil: // this process has ended it
 	case worked:
 		d.source.tracker.RecordWorkingWatch()
@@ -169,7 +172,7 @@ func (d *eventDecoder) Close() {
 	}
 }
 
-// isKnownToBeGone reports whether a confirmation has found an object absent after this version of it.
+// isKnownToBeGone reports whether o comes from a late watch, and a confirmation has already shown that it was deleted since.
 func (l *listWatch) isKnownToBeGone(o Object) bool {
 	return l.tracker.PredatesConfirmation(o.GetResourceVersion()) && !l.delivered.has(cache.MetaObjectToName(o))
 }

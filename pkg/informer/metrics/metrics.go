@@ -5,6 +5,11 @@
 //
 // docs/adopt.md lists the metrics, and manifests/monitoring/informers has alerts for them. For another metrics library, read
 // Informer.Status of each of Monitor.Informers, as this package does.
+//
+// # Limits
+//
+// A scrape takes time in proportion to the number of cached objects. The series of an informer, and so its counters, end when it
+// stops. A registry takes only one such collector, so give all informers of a process the same Monitor.
 package metrics
 
 import (
@@ -17,7 +22,8 @@ import (
 
 // NewCollector returns a collector of the metrics steadwatch_informer_*, for the informers that run at the time of a scrape.
 // Their labels are resource, such as deployments.apps, and watched_namespace, which is empty for all namespaces. Those of
-// another cluster also have watched_cluster. If all are equal for several informers, the later ones get a number: services, services#2.
+// another cluster also have watched_cluster. If several informers would have the same labels, the later ones get a number:
+// services, services#2.
 func NewCollector(monitor *informer.Monitor) prometheus.Collector {
 	c := &collector{monitor: monitor}
 	c.gauge("objects", "Objects in the cache.",
@@ -76,7 +82,8 @@ func (c *collector) Collect(samples chan<- prometheus.Metric) {
 			labels["watched_cluster"] = status.Cluster
 		}
 		id := identity{status.Cluster, status.Resource, status.Namespace}
-		if seen[id]++; seen[id] > 1 {
+		seen[id]++
+		if seen[id] > 1 {
 			labels["resource"] = fmt.Sprintf("%s#%d", status.Resource, seen[id])
 		}
 		for _, m := range c.metrics {
