@@ -94,7 +94,7 @@ func TestConnectionOfStoppedInformerCloses(t *testing.T) {
 		}
 
 		cancel()
-		advance(100 * time.Second) // client-go closes idle connections after 90 seconds
+		advance(time.Second) // for the server to notice; Go itself would close an idle connection only after 90 seconds
 		if got := server.openConnections.Load(); got != 0 {
 			t.Errorf("got %d open connections after the informer has stopped, want 0", got)
 		}

@@ -24,6 +24,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
+
+	"github.com/steadwatch/steadwatch/pkg/informer/internal/testapi"
 )
 
 func TestMain(m *testing.M) {
@@ -89,6 +91,8 @@ func wantGapsAtMost(t *testing.T, limit time.Duration, what string, times []time
 		}
 	}
 }
+
+type Widget = testapi.Widget
 
 var (
 	widgets    = schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "widgets"}

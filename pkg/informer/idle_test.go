@@ -88,24 +88,24 @@ func TestRelistsTakeThePlaceOfSilentWatches(t *testing.T) {
 			server := newFakeServer(t, func(int) string { return widgetList(int(version.Load())) })
 			server.intercept(c.fault)
 			f := startFactory(t, server, c.kinds, c.namespaces)
-			changeAndWant := func(wait time.Duration, wantError string) {
+			changeAndWant := func(wait time.Duration, wantStale bool) {
 				t.Helper()
 				want := fmt.Sprint(version.Add(1))
 				advance(wait)
 				for _, i := range f.Informers() {
 					testInformer[*Widget]{i, t}.wantResourceVersion(want)
-					if got := i.Status().Error; (got == "") != (wantError == "") {
-						t.Fatalf("got the status error %q, want one like %q", got, wantError)
+					if got := i.Status().Error; (got != "") != wantStale {
+						t.Fatalf("got the status error %q, want one: %t", got, wantStale)
 					}
 				}
 			}
 
-			changeAndWant(c.within, missesEvents)
+			changeAndWant(c.within, true)
 			for range 2 {
-				changeAndWant(time.Minute, missesEvents)
+				changeAndWant(time.Minute, true)
 			}
 			server.intercept(nil)
-			changeAndWant(time.Minute+2*idleTimeout, "")
+			changeAndWant(time.Minute+2*idleTimeout, false)
 		})
 	}
 }

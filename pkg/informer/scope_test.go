@@ -281,9 +281,9 @@ func TestIndexesOfScopesAgreeWithClientGo(t *testing.T) {
 		})
 		f := runningFactory(t, server, FactoryOptions{})
 		permanent, _ := requestWidgets(t, f)
-		timeoutOf := func(o any) ([]string, error) { return []string{o.(*Widget).Spec.Timeout.Duration.String()}, nil }
-		byTimeout := cache.Indexers{"timeout": timeoutOf}
-		if err := permanent.Informers()[0].AddIndexers(cache.Indexers{"client-go": timeoutOf}); err != nil {
+		specTimeout := func(o any) ([]string, error) { return []string{o.(*Widget).Spec.Timeout.Duration.String()}, nil }
+		byTimeout := cache.Indexers{"timeout": specTimeout}
+		if err := permanent.Informers()[0].AddIndexers(cache.Indexers{"client-go": specTimeout}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -304,7 +304,8 @@ func TestIndexesOfScopesAgreeWithClientGo(t *testing.T) {
 			if objects[name] == "" {
 				eventType = watch.Added
 			}
-			if objects[name] = o; eventType == watch.Modified && random.IntN(3) == 0 {
+			objects[name] = o
+			if eventType == watch.Modified && random.IntN(3) == 0 {
 				eventType = watch.Deleted
 				delete(objects, name)
 			}
