@@ -64,33 +64,21 @@ func (crd crdSpec) versionsFor(goType reflect.Type, kind schema.GroupVersionKind
 			versions = append(versions, version)
 		}
 	}
-	if len(versions) == 0 || kind.Version != "" && versions[0].Name != own {
+	if len(versions) == 0 || (kind.Version != "" && versions[0].Name != own) {
 		return nil, fmt.Errorf("the CRD has no version %q: set APIVersion in the object to one that it has", own)
 	}
 	return versions, nil
 }
 
+// readCRD returns the one CRD of a kind in a file. An empty group matches any.
 func readCRD(file string, kind schema.GroupKind) (crdSpec, error) {
-	data, err := os.ReadFile(file)
+	crds, err := readCRDs(file)
 	if err != nil {
 		return crdSpec{}, err
 	}
 	var matches []crdSpec
 	var all []string
-	for decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(data), len(data)); ; {
-		var document map[string]any
-		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			return crdSpec{}, err
-		}
-		if document["kind"] != "CustomResourceDefinition" {
-			continue
-		}
-		var crd crdSpec
-		if err := json.Unmarshal(toJSON(document["spec"]), &crd); err != nil {
-			return crdSpec{}, err
-		}
+	for _, crd := range crds {
 		all = append(all, crd.Names.Kind+"."+crd.Group)
 		if crd.Names.Kind == kind.Kind && (kind.Group == "" || kind.Group == crd.Group) {
 			matches = append(matches, crd)
@@ -101,6 +89,34 @@ func readCRD(file string, kind schema.GroupKind) (crdSpec, error) {
 			"pass another file or type, or set Kind and APIVersion in the object", kind, all)
 	}
 	return matches[0], nil
+}
+
+// readCRDs returns all CRDs in a file, and skips its other documents.
+func readCRDs(file string) ([]crdSpec, error) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	var crds []crdSpec
+	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(data), len(data))
+	for {
+		var document map[string]any
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return crds, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if document["kind"] != "CustomResourceDefinition" {
+			continue
+		}
+		var crd crdSpec
+		if err := json.Unmarshal(toJSON(document["spec"]), &crd); err != nil {
+			return nil, err
+		}
+		crds = append(crds, crd)
+	}
 }
 
 // toJSON is for values that came from JSON or are made of its types, which cannot fail.

@@ -25,13 +25,7 @@ const (
 
 func newFinding(f field, value any, err error) finding {
 	object := f.place(value)
-	var goType reflect.Type // nil after a panic
-	if semantic, ok := errors.AsType[*json.SemanticError](err); ok {
-		goType = semantic.GoType
-	}
-	if goType != nil && goType.Kind() == reflect.Pointer {
-		goType = goType.Elem()
-	}
+	goType := refusingType(err)
 	reason := rawOf(object).Describe(err).Reason
 	if goType != nil && !strings.Contains(reason, goType.String()) {
 		reason += fmt.Sprintf(" (%v)", goType)
@@ -44,6 +38,18 @@ func newFinding(f field, value any, err error) finding {
 		field: cmp.Or(f.path, "."), value: value, object: object, unconfirmed: f.mayRefuse,
 		reason: reason, fix: lines,
 	}
+}
+
+// refusingType returns the Go type that has failed to decode a value, or nil if err does not say, as after a panic.
+func refusingType(err error) reflect.Type {
+	semantic, ok := errors.AsType[*json.SemanticError](err)
+	if !ok || semantic.GoType == nil {
+		return nil
+	}
+	if semantic.GoType.Kind() == reflect.Pointer {
+		return semantic.GoType.Elem()
+	}
+	return semantic.GoType
 }
 
 // fix returns the markers that refuse a value which goType cannot decode, or a sentence if no marker would do.
@@ -126,9 +132,9 @@ func markersOfKind(t reflect.Type) []string {
 	return []string{fmt.Sprintf("generate the CRD again, without %sType: its schema is not that of %v", marker, t)}
 }
 
-func markers(names ...string) []string {
-	for i := range names {
-		names[i] = marker + names[i]
+func markers(names ...string) (lines []string) {
+	for _, name := range names {
+		lines = append(lines, marker+name)
 	}
-	return names
+	return lines
 }

@@ -152,12 +152,12 @@ func TestUnconfirmed(t *testing.T) {
 		onList, onField string
 		want            bool
 	}{
-		"no rule":                    {"", "", false},
-		"on the field":               {"", `{rule: "duration(self) > duration('0s')"}`, true},
-		"an ancestor names it":       {`{rule: "self.all(s, s.timeout != '1d')"}`, "", true},
-		"an ancestor names another":  {`{rule: "self.all(s, s.timeouts > 0)"}`, "", false},
-		"a transition rule":          {"", `{rule: self == oldSelf}`, false},
-		"one that runs on a create ": {"", `{rule: oldSelf.hasValue(), optionalOldSelf: true}`, true},
+		"no rule":                   {"", "", false},
+		"on the field":              {"", `{rule: "duration(self) > duration('0s')"}`, true},
+		"an ancestor names it":      {`{rule: "self.all(s, s.timeout != '1d')"}`, "", true},
+		"an ancestor names another": {`{rule: "self.all(s, s.timeouts > 0)"}`, "", false},
+		"a transition rule":         {"", `{rule: self == oldSelf}`, false},
+		"one that runs on a create": {"", `{rule: oldSelf.hasValue(), optionalOldSelf: true}`, true},
 	} {
 		findings := findingsOf(t, of[[]timed](), parse(t, fmt.Sprintf(schema, test.onList, test.onField)))
 		if len(findings) != 1 || strings.Contains(findings[0].String(), "unconfirmed") != test.want {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,76 +13,6 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
 )
-
-// field is a place in an object, with its schema.
-type field struct {
-	path   string // empty for the object itself
-	schema *spec.Schema
-	place  func(value any) any // returns a whole object that has the value here
-
-	rules     []string // the CEL rules about this field, written with it as self
-	above     []string // the CEL rules of its ancestors
-	mayRefuse bool     // whether a rule that we cannot evaluate may be about this field
-}
-
-// child returns a field below f. wrap makes a value of f from a value of the child.
-func (f field) child(path string, s *spec.Schema, wrap func(any) any) field {
-	c := field{path: path, schema: s, rules: rulesOf(s), above: slices.Concat(f.above, f.rules)}
-	c.place = func(value any) any { return f.place(wrap(value)) }
-	c.mayRefuse = slices.ContainsFunc(c.rules, func(rule string) bool { return !isSuggested(rule) })
-	return c
-}
-
-// property returns a field of the object f, in which it stands beside the siblings.
-func (f field) property(name string, siblings map[string]any) field {
-	s := f.schema.Properties[name]
-	c := f.child(strings.TrimPrefix(f.path+"."+name, "."), &s, func(value any) any { return with(siblings, name, value) })
-	for _, rule := range f.rules {
-		if strings.Contains(rule, "self."+name) {
-			c.rules = append(c.rules, strings.ReplaceAll(rule, "self."+name, "self"))
-		}
-	}
-	// A rule can only read a property by its name. Keywords and some characters are escaped in it.
-	escaped := strings.NewReplacer("__", "__underscores__", ".", "__dot__", "-", "__dash__", "/", "__slash__").Replace(name)
-	for _, rule := range c.above {
-		words := identifier.FindAllString(rule, -1)
-		named := slices.Contains(words, escaped) || slices.Contains(words, "__"+name+"__")
-		c.mayRefuse = c.mayRefuse || named && !isSuggested(strings.ReplaceAll(rule, "self."+name, "self"))
-	}
-	return c
-}
-
-var identifier = regexp.MustCompile(`\w+`)
-
-// element returns the items of a list or the values of a map, and false if f is neither.
-func (f field) element() (field, bool) {
-	var c field
-	switch s := f.schema; {
-	case s.Items != nil && s.Items.Schema != nil:
-		c = f.child(f.path+"[*]", s.Items.Schema, func(value any) any { return []any{value} })
-	case s.AdditionalProperties != nil && s.AdditionalProperties.Schema != nil:
-		c = f.child(f.path+"[*]", s.AdditionalProperties.Schema, func(value any) any { return map[string]any{"x": value} })
-	default:
-		return field{}, false
-	}
-	c.mayRefuse = c.mayRefuse || f.mayRefuse
-	return c, true
-}
-
-// isResource reports whether the API server itself validates apiVersion, kind and metadata of the field.
-func (f field) isResource() bool { return f.path == "" || has(f.schema, embeddedResource) }
-
-// isBuiltIn reports whether a property is one of those.
-func (f field) isBuiltIn(name string) bool {
-	return f.isResource() && (name == "apiVersion" || name == "kind" || name == "metadata")
-}
-
-func with(object map[string]any, name string, value any) map[string]any {
-	result := map[string]any{}
-	maps.Copy(result, object)
-	result[name] = value
-	return result
-}
 
 // search walks one schema, and tries values in each field.
 type search struct {
@@ -104,12 +33,7 @@ func (s search) run(schema *spec.Schema) ([]finding, error) {
 // walk returns the findings in f and below. An error that is the same as parentErr is not the field's fault.
 func (s search) walk(f field, parentErr error) (found []finding) {
 	smallest, _ := s.smallest(f)
-	siblings, _ := smallest.(map[string]any)
-	values := candidates(f.schema)
-	if f.schema.Type.Contains("object") || f.schema.Type.Contains("array") {
-		values = []any{nil} // What is inside has its own turn, and its own name in a finding.
-	}
-	for _, value := range slices.Concat(values, []any{smallest}, s.withUnknownFields(f, siblings)) {
+	for _, value := range s.valuesToTry(f, smallest) {
 		if !f.admits(value) {
 			continue
 		}
@@ -124,6 +48,7 @@ func (s search) walk(f field, parentErr error) (found []finding) {
 	if err != nil && len(found) > 0 {
 		return found
 	}
+	siblings, _ := smallest.(map[string]any) // nil unless f is an object
 	for _, name := range slices.Sorted(maps.Keys(f.schema.Properties)) {
 		if !f.isBuiltIn(name) {
 			found = append(found, s.walk(f.property(name, siblings), err)...)
@@ -135,10 +60,27 @@ func (s search) walk(f field, parentErr error) (found []finding) {
 	return found
 }
 
+// valuesToTry returns the values for f itself. The schema may refuse any of them.
+func (s search) valuesToTry(f field, smallest any) []any {
+	values := []any{nil} // What is inside an object or a list has its own turn, and its own name in a finding.
+	if !f.schema.Type.Contains("object") && !f.schema.Type.Contains("array") {
+		values = candidates(f.schema)
+	}
+	siblings, _ := smallest.(map[string]any) // nil unless f is an object
+	return slices.Concat(values, []any{smallest}, s.withUnknownFields(f, siblings))
+}
+
+// keepsUnknownFields reports whether the API server stores properties that the schema does not declare, without validating them.
+func keepsUnknownFields(s *spec.Schema) bool {
+	if s.AdditionalProperties != nil {
+		return s.AdditionalProperties.Schema == nil
+	}
+	return has(s, preserveUnknown)
+}
+
 // withUnknownFields returns objects with a field that only the Go type may know, unless the API server prunes those.
 func (s search) withUnknownFields(f field, siblings map[string]any) (objects []any) {
-	additional := f.schema.AdditionalProperties
-	if additional != nil && additional.Schema != nil || additional == nil && !has(f.schema, preserveUnknown) {
+	if !keepsUnknownFields(f.schema) {
 		return nil
 	}
 	for _, name := range s.names {
@@ -179,19 +121,21 @@ func (s search) smallest(f field) (value any, harmless bool) {
 	return values[0], false
 }
 
+// smallestObject returns an object with the properties that are required or have a default.
 func (s search) smallestObject(f field) map[string]any {
 	object := map[string]any{}
 	if f.isResource() {
 		object["apiVersion"], object["kind"], object["metadata"] = s.apiVersion, s.kind, map[string]any{"name": "example"}
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.schema.Properties)) {
-		property := f.schema.Properties[name]
-		if f.isBuiltIn(name) || property.Default == nil && !slices.Contains(f.schema.Required, name) {
+		isAlwaysStored := f.schema.Properties[name].Default != nil || slices.Contains(f.schema.Required, name)
+		if f.isBuiltIn(name) || !isAlwaysStored {
 			continue
 		}
-		// A property that cannot decode is left out, so that it does not hide the findings of its siblings.
+		// A property that cannot decode is left out, so that it does not hide the findings of its siblings. It stays if the
+		// object does not decode without it either.
 		value, harmless := s.smallest(f.property(name, object))
-		if harmless || value != nil && s.decode(f.place(object)) != nil {
+		if harmless || (value != nil && s.decode(f.place(object)) != nil) {
 			object[name] = value
 		}
 	}

@@ -64,7 +64,7 @@ func matches(pattern string) []string {
 
 // appendMatch appends a random match of re, in which a repetition is either as short as it can be, or longer by run.
 func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, run int) []rune {
-	least, most := 1, 1
+	least, most := 1, 1 // how often re.Sub repeats; -1 is no limit, as in syntax.Regexp
 	switch re.Op {
 	case syntax.OpLiteral:
 		return append(text, re.Rune...)
@@ -74,9 +74,7 @@ func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, run int) []r
 		if len(re.Rune) == 0 {
 			return text
 		}
-		bounds := re.Rune[random.IntN(len(re.Rune)/2)*2:]
-		low, high := bounds[0], max(bounds[0], min(bounds[1], '~'))
-		return append(text, min(high, low+random.Int32N(2*(high-low)+1))) // half of the time the last, such as 9
+		return append(text, randomRune(re.Rune, random))
 	case syntax.OpAlternate:
 		return appendMatch(text, re.Sub[random.IntN(len(re.Sub))], random, run)
 	case syntax.OpQuest:
@@ -90,10 +88,25 @@ func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, run int) []r
 	}
 	const longEnough = 100 // nested repetitions multiply
 	wanted := least + run*random.IntN(2)
-	for i := 0; i < least || i < wanted && i != most && len(text) < longEnough; i++ {
+	if most >= 0 {
+		wanted = min(wanted, most)
+	}
+	for i := range wanted {
+		if i >= least && len(text) >= longEnough {
+			break
+		}
 		for _, sub := range re.Sub {
 			text = appendMatch(text, sub, random, run)
 		}
 	}
 	return text
+}
+
+// randomRune picks from a character class, which is pairs of a first and a last rune. It stays within ASCII where it can, and half of
+// the time picks the last rune of a range, such as 9.
+func randomRune(class []rune, random *rand.Rand) rune {
+	pair := 2 * random.IntN(len(class)/2)
+	first := class[pair]
+	last := max(first, min(class[pair+1], '~'))
+	return min(last, first+random.Int32N(2*(last-first)+1))
 }

@@ -1,0 +1,87 @@
+package informertest
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/kube-openapi/pkg/validation/spec"
+)
+
+// field is a place in an object, with its schema.
+type field struct {
+	path   string // empty for the object itself
+	schema *spec.Schema
+	place  func(value any) any // returns a whole object that has the value here
+
+	rules     []string // the CEL rules about this field, written with it as self
+	above     []string // the CEL rules of its ancestors
+	mayRefuse bool     // whether a rule that we cannot evaluate may be about this field
+}
+
+// child returns a field below f. wrap makes a value of f from a value of the child.
+func (f field) child(path string, s *spec.Schema, wrap func(any) any) field {
+	c := field{path: path, schema: s, rules: rulesOf(s), above: slices.Concat(f.above, f.rules)}
+	c.place = func(value any) any { return f.place(wrap(value)) }
+	c.mayRefuse = slices.ContainsFunc(c.rules, func(rule string) bool { return !isSuggested(rule) })
+	return c
+}
+
+// property returns a field of the object f, in which it stands beside the siblings.
+func (f field) property(name string, siblings map[string]any) field {
+	s := f.schema.Properties[name]
+	c := f.child(strings.TrimPrefix(f.path+"."+name, "."), &s, func(value any) any { return with(siblings, name, value) })
+	for _, rule := range f.rules {
+		if strings.Contains(rule, "self."+name) {
+			c.rules = append(c.rules, strings.ReplaceAll(rule, "self."+name, "self"))
+		}
+	}
+	for _, rule := range c.above {
+		if namesProperty(rule, name) && !isSuggested(strings.ReplaceAll(rule, "self."+name, "self")) {
+			c.mayRefuse = true
+		}
+	}
+	return c
+}
+
+// namesProperty reports whether a CEL rule may read a property, which it can do only by that property's name. CEL escapes
+// keywords and some characters in a name.
+func namesProperty(rule, name string) bool {
+	escaped := strings.NewReplacer("__", "__underscores__", ".", "__dot__", "-", "__dash__", "/", "__slash__").Replace(name)
+	words := identifier.FindAllString(rule, -1)
+	return slices.Contains(words, escaped) || slices.Contains(words, "__"+name+"__")
+}
+
+var identifier = regexp.MustCompile(`\w+`)
+
+// element returns the items of a list or the values of a map, and false if f is neither.
+func (f field) element() (field, bool) {
+	var c field
+	switch s := f.schema; {
+	case s.Items != nil && s.Items.Schema != nil:
+		c = f.child(f.path+"[*]", s.Items.Schema, func(value any) any { return []any{value} })
+	case s.AdditionalProperties != nil && s.AdditionalProperties.Schema != nil:
+		c = f.child(f.path+"[*]", s.AdditionalProperties.Schema, func(value any) any { return map[string]any{"x": value} })
+	default:
+		return field{}, false
+	}
+	c.mayRefuse = c.mayRefuse || f.mayRefuse
+	return c, true
+}
+
+// isResource reports whether the API server itself validates apiVersion, kind and metadata of the field.
+func (f field) isResource() bool { return f.path == "" || has(f.schema, embeddedResource) }
+
+// isBuiltIn reports whether a property of f is one that the API server itself validates.
+func (f field) isBuiltIn(name string) bool {
+	return f.isResource() && (name == "apiVersion" || name == "kind" || name == "metadata")
+}
+
+// with returns a copy of object that has one more property.
+func with(object map[string]any, name string, value any) map[string]any {
+	result := map[string]any{}
+	maps.Copy(result, object)
+	result[name] = value
+	return result
+}
