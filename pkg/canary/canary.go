@@ -1,7 +1,11 @@
 // Package canary detects that watches no longer deliver events to this process, and fails its liveness probe.
 //
 // Once a minute the leader writes a Lease, and an informer's watch has to deliver that write. A probe that always
-// returns "ok" proves that the process runs. This one proves that changes still reach it.
+// returns "ok" proves that the process runs. This one proves that changes still reach it:
+//
+//	watches := &canary.Canary{Leases: client.CoordinationV1().Leases(namespace), Name: "my-operator-canary"}
+//	mux.Handle("/healthz", canary.Healthz(canary.Check{Name: "watches", Check: watches.Check}))
+//	go watches.Run(ctx) // only in the leader
 //
 // # Limits
 //
@@ -63,19 +67,23 @@ func (c *Canary) Run(ctx context.Context) {
 	cache.WaitFor(ctx, "", informer.HasSyncedChecker()) // or the list might swallow the first write
 
 	interval := cmp.Or(c.Interval, time.Minute)
-	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
-		if err := c.write(ctx); err != nil && ctx.Err() == nil {
-			klog.FromContext(ctx).Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(min(deliveryTimeout, interval)):
-			if c.missingFor() > 0 && c.OnMissed != nil {
-				c.OnMissed()
-			}
-		}
-	}, interval)
+	timeout := min(deliveryTimeout, interval)
+	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) { c.testWatch(ctx, timeout) }, interval)
 	running.Wait()
+}
+
+// testWatch writes the Lease, and calls OnMissed if a write has not been delivered after the timeout.
+func (c *Canary) testWatch(ctx context.Context, timeout time.Duration) {
+	if err := c.write(ctx); err != nil && ctx.Err() == nil {
+		klog.FromContext(ctx).Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(timeout):
+		if c.missingFor() > 0 && c.OnMissed != nil {
+			c.OnMissed()
+		}
+	}
 }
 
 // newInformer returns an informer whose handler sees only what a watch delivers.
@@ -105,7 +113,7 @@ func (c *Canary) newInformer() cache.SharedIndexInformer {
 	return informer
 }
 
-// listThenWatch turns off WatchList, whose initial events are a list in disguise.
+// listThenWatch turns off WatchList, whose initial events would pass for deliveries.
 type listThenWatch struct{ *cache.ListWatch }
 
 func (listThenWatch) IsWatchListSemanticsUnSupported() bool { return true }
@@ -126,14 +134,21 @@ func (c *Canary) write(ctx context.Context) error {
 	if lease, err = c.Leases.Update(ctx, lease, metav1.UpdateOptions{}); err != nil {
 		return err
 	}
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.observed.Before(c.awaited) {
-		c.awaited = lease.Spec.RenewTime.Time
-	}
+	c.await(lease.Spec.RenewTime.Time)
 	return nil
 }
+
+// await starts to time a write, unless an earlier one is still missing.
+func (c *Canary) await(renewTime time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.isMissing() {
+		c.awaited = renewTime
+	}
+}
+
+// isMissing reports whether the watch has delivered neither the awaited write nor a later one. The caller holds mu.
+func (c *Canary) isMissing() bool { return c.observed.Before(c.awaited) }
 
 func (c *Canary) observe(lease any) {
 	c.mu.Lock()
@@ -154,7 +169,7 @@ func (c *Canary) LastObserved() time.Time {
 func (c *Canary) missingFor() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.observed.Before(c.awaited) {
+	if !c.isMissing() {
 		return 0
 	}
 	return time.Since(c.awaited)
