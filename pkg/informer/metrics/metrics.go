@@ -9,7 +9,8 @@
 // # Limits
 //
 // A scrape takes time in proportion to the number of cached objects. The series of an informer, and so its counters, end when it
-// stops. A registry takes only one such collector, so give all informers of a process the same Monitor.
+// stops. Give all informers of a process the same Monitor: if two collectors of a registry have informers for the same
+// resource and namespace, every scrape fails.
 package metrics
 
 import (
