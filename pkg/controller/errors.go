@@ -2,7 +2,6 @@ package controller
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -28,13 +27,19 @@ func IsTerminal(err error) bool {
 	return allJoined(err, func(err error) bool { return errors.As(err, new(terminalError)) })
 }
 
-// allJoined reports whether every error that was joined into err matches.
+// allJoined reports whether every error that was joined into err matches. matches may look inside an error, as errors.As
+// does, and is then satisfied by any one of several joined errors.
 func allJoined(err error, matches func(error) bool) bool {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		return !slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return !allJoined(err, matches) })
+		for _, inner := range joined.Unwrap() {
+			if !allJoined(inner, matches) {
+				return false
+			}
+		}
+		return true
 	}
 	if inner := errors.Unwrap(err); inner != nil && matches(inner) {
-		return allJoined(inner, matches)
+		return allJoined(inner, matches) // the match is further down, where it may be only one of several joined errors
 	}
 	return matches(err)
 }
@@ -81,14 +86,17 @@ func retryDelay(err error) (delay time.Duration) {
 	return delay
 }
 
+// classify returns the ResultType of an error that a reconcile has returned in time.
 func classify(err error) ResultType {
 	switch {
 	case IsTerminal(err):
 		return ResultTerminal
 	case apierrors.IsConflict(err):
 		return ResultConflict
-	case allJoined(err, func(err error) bool { return apierrors.IsInvalid(err) || apierrors.IsAlreadyExists(err) }):
+	case allJoined(err, isBlocked):
 		return ResultBlocked
 	}
 	return ResultError
 }
+
+func isBlocked(err error) bool { return apierrors.IsInvalid(err) || apierrors.IsAlreadyExists(err) }

@@ -115,20 +115,21 @@ func (t *tracker) Pop() cache.ObjectName {
 	return i.Key
 }
 
-// record completes the outcome of a reconcile with the key's history, and keeps it.
-func (t *tracker) record(o *Outcome) {
+// record keeps the outcome of a reconcile. It returns it with the fields filled in that only the tracker knows.
+func (t *tracker) record(o Outcome) Outcome {
 	t.update(o.Key, func(i *item, _ time.Time) {
 		o.Priority, o.QueueDuration = i.Priority, i.waited
 		if o.failed() {
 			o.ConsecutiveFailures = i.Last.ConsecutiveFailures + 1
 			o.FailingSince = cmp.Or(i.Last.FailingSince, o.StartTime)
 		}
-		i.Last = *o
+		i.Last = o
 		if len(t.history) == HistorySize {
 			t.history = t.history[1:]
 		}
-		t.history = append(t.history, *o)
+		t.history = append(t.history, o)
 	})
+	return o
 }
 
 // abandon is called for a key that is still being processed, but no longer holds a worker.

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"runtime/debug"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -28,48 +27,14 @@ type Result struct {
 	Reason string
 }
 
-// Outcome describes one reconcile.
-type Outcome struct {
-	Key       cache.ObjectName
-	StartTime time.Time
-	Duration  time.Duration
-	Priority  Priority
-	Result    ResultType
-	Reason    string   // the error, or Result.Reason
-	Writes    []string // the first 20, such as "PATCH deployments/web 200"; see RecordWrites
-
-	QueueDuration time.Duration // how long the key had waited for a worker with that Priority
-	RetryAfter    time.Duration // the delay that the error asks for, or 0; see the function RetryAfter
-
-	ConsecutiveFailures int       // including this reconcile; 0 if it succeeded
-	FailingSince        time.Time // the StartTime of the first of them
-}
-
-// String returns the time, result, duration and writes in one line.
-func (o Outcome) String() string {
-	text := fmt.Sprintf("%s %s in %s", o.StartTime.Format(time.TimeOnly), o.Result, o.Duration.Round(time.Millisecond))
-	return strings.Join(append([]string{text}, o.Writes...), ", ")
-}
-
-func (o Outcome) failed() bool { return o.Result != ResultSuccess && o.Result != ResultRequeueAfter }
-
-// ResultType classifies an Outcome. It is the label "result" in metrics.
-type ResultType string
-
-// The result types. All from ResultError on requeue the key with backoff.
 const (
-	ResultSuccess      ResultType = "success"
-	ResultRequeueAfter ResultType = "requeue_after"
-	ResultTerminal     ResultType = "terminal" // a TerminalError
-	ResultError        ResultType = "error"
-	ResultConflict     ResultType = "conflict" // another client wrote first
-	ResultBlocked      ResultType = "blocked"  // Invalid or AlreadyExists: a user probably has to act
-	ResultTimeout      ResultType = "timeout"
-	ResultPanic        ResultType = "panic"
-)
+	// gracePeriod is how long a worker waits for a reconcile that has passed its deadline.
+	gracePeriod = 30 * time.Second
 
-// gracePeriod is how long a worker waits for a reconcile that has passed its deadline.
-const gracePeriod = 30 * time.Second
+	// maxErrorLength is how many runes of an error are logged and kept. An error may quote a tenant's input, which can be
+	// of any size. A stack trace fits.
+	maxErrorLength = 8192
+)
 
 // Run runs Options.Workers workers until ctx is canceled. It then shuts the queue down and waits for the reconciles in
 // progress, whose contexts are not canceled. Wait for the caches to sync first. The only error is that of Validate.
@@ -101,8 +66,10 @@ func (q *Queue) ProcessNextItem(ctx context.Context, reconcile ReconcileFunc) bo
 		return false
 	}
 	logger := klog.LoggerWithValues(klog.FromContext(ctx), "controller", q.Name, "object", key)
+
+	// The reconcile has a goroutine of its own. If it never returns, its key stays blocked, but this worker continues.
 	done := make(chan struct{})
-	go func() { // so that a reconcile that never returns costs its key, but not a worker
+	go func() {
 		defer close(done)
 		defer q.Done(key)
 		q.process(klog.NewContext(ctx, logger), key, reconcile)
@@ -116,42 +83,25 @@ func (q *Queue) ProcessNextItem(ctx context.Context, reconcile ReconcileFunc) bo
 	return true
 }
 
-// maxErrorLength bounds, in runes, what is logged and kept of an error, which may quote a tenant. A stack trace fits.
-const maxErrorLength = 8192
-
-// controlCharacters matches all but newline and tab. klog does not escape them in a value of several lines.
-var controlCharacters = regexp.MustCompile(`[^\P{C}\n\t]+`)
-
-// process reconciles a key. It is the only place that decides whether the key is requeued.
+// process reconciles a key, reports the outcome, and requeues the key if necessary.
 func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) {
 	start, writes := time.Now(), &writeLog{namespace: key.Namespace}
 	o, requeueAfter := q.call(context.WithValue(ctx, writeLogKey{}, writes), key, reconcile)
 	o.Key, o.StartTime, o.Duration, o.Writes = key, start, time.Since(start), writes.list()
 	if o.failed() {
 		o.Reason = fmt.Sprintf("%.*s", maxErrorLength, o.Reason)
-		printable := errors.New(controlCharacters.ReplaceAllStringFunc(o.Reason, strconv.Quote))
-		klog.FromContext(ctx).Error(printable, "Reconcile failed", "result", o.Result, "duration", o.Duration)
-	} else {
-		klog.FromContext(ctx).V(4).Info("Reconciled", "result", o.Result, "duration", o.Duration, "reason", o.Reason)
 	}
-	q.tracker.record(&o)
+
+	logOutcome(klog.FromContext(ctx), o)
+	o = q.tracker.record(o)
 	if q.Options.OnReconcile != nil {
 		q.Options.OnReconcile(o)
 	}
-
-	switch o.Result {
-	case ResultSuccess, ResultTerminal:
-		q.Forget(key)
-	case ResultRequeueAfter:
-		q.Forget(key)
-		q.AddAfter(key, requeueAfter)
-	default:
-		q.AddAfter(key, max(q.Options.RateLimiter.When(key), o.RetryAfter))
-	}
+	q.requeue(o, requeueAfter)
 }
 
-// call calls reconcile with a deadline, and returns the Result, Reason and RetryAfter of its Outcome. The error itself
-// does not leave this function, because its methods can panic too, as those of a nil pointer do.
+// call calls reconcile with a deadline, and returns the Result, Reason and RetryAfter of its Outcome. It inspects the
+// error here, where a panic is recovered, because the methods of an error can panic too, as those of a nil pointer do.
 func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) (o Outcome, requeueAfter time.Duration) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), q.Options.ReconcileTimeout)
 	defer cancel()
@@ -160,16 +110,42 @@ func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile Reconc
 			o = Outcome{Result: ResultPanic, Reason: fmt.Sprintf("panic: %v\n%s", p, debug.Stack())}
 		}
 	}()
+
 	result, err := reconcile(ctx, key)
 	switch {
 	case err == nil && result.RequeueAfter > 0:
 		return Outcome{Result: ResultRequeueAfter, Reason: result.Reason}, result.RequeueAfter
 	case err == nil:
 		return Outcome{Result: ResultSuccess, Reason: result.Reason}, 0
+	case ctx.Err() != nil:
+		return Outcome{Result: ResultTimeout, Reason: "reconcile timed out: " + err.Error(), RetryAfter: retryDelay(err)}, 0
+	default:
+		return Outcome{Result: classify(err), Reason: err.Error(), RetryAfter: retryDelay(err)}, 0
 	}
-	o = Outcome{Result: classify(err), Reason: err.Error(), RetryAfter: retryDelay(err)}
-	if ctx.Err() != nil {
-		o.Result, o.Reason = ResultTimeout, "reconcile timed out: "+o.Reason
+}
+
+// requeue is the only place that decides whether a key is reconciled again without an event.
+func (q *Queue) requeue(o Outcome, requeueAfter time.Duration) {
+	switch o.Result {
+	case ResultSuccess, ResultTerminal:
+		q.Forget(o.Key) // resets the backoff
+	case ResultRequeueAfter:
+		q.Forget(o.Key)
+		q.AddAfter(o.Key, requeueAfter)
+	default:
+		backoff := q.Options.RateLimiter.When(o.Key)
+		q.AddAfter(o.Key, max(backoff, o.RetryAfter))
 	}
-	return o, 0
+}
+
+// controlCharacters matches all but newline and tab. klog does not escape them in a value of several lines.
+var controlCharacters = regexp.MustCompile(`[^\P{C}\n\t]+`)
+
+func logOutcome(logger klog.Logger, o Outcome) {
+	if !o.failed() {
+		logger.V(4).Info("Reconciled", "result", o.Result, "duration", o.Duration, "reason", o.Reason)
+		return
+	}
+	printable := errors.New(controlCharacters.ReplaceAllStringFunc(o.Reason, strconv.Quote))
+	logger.Error(printable, "Reconcile failed", "result", o.Result, "duration", o.Duration)
 }

@@ -1,10 +1,9 @@
 package controller
 
 import (
-	"cmp"
-	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -43,13 +42,21 @@ type recordingTransport struct{ next http.RoundTripper }
 func (t recordingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := t.next.RoundTrip(r)
 	if log, ok := r.Context().Value(writeLogKey{}).(*writeLog); ok && r.Method != http.MethodGet {
-		_, object, _ := strings.Cut(r.URL.Path, "/namespaces/")
-		object = strings.TrimPrefix(object, log.namespace+"/")
 		result := "unanswered"
 		if err == nil {
-			result = fmt.Sprint(response.StatusCode)
+			result = strconv.Itoa(response.StatusCode)
 		}
-		log.add(r.Method + " " + cmp.Or(object, r.URL.Path) + " " + result)
+		log.add(r.Method + " " + shortenPath(r.URL.Path, log.namespace) + " " + result)
 	}
 	return response, err
+}
+
+// shortenPath turns /api/v1/namespaces/prod/secrets/tls into prod/secrets/tls, or into secrets/tls if ownNamespace is prod.
+// The path of a cluster-scoped object stays as it is.
+func shortenPath(path, ownNamespace string) string {
+	_, namespaced, found := strings.Cut(path, "/namespaces/")
+	if !found {
+		return path
+	}
+	return strings.TrimPrefix(namespaced, ownNamespace+"/")
 }
