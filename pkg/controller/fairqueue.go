@@ -8,18 +8,24 @@ import (
 	"time"
 )
 
-// fairQueue decides which key is next, by start-time fair queuing (Goyal, Vin and Cheng, 1996).
+// fairQueue decides which key is next, by start-time fair queuing (Goyal, Vin and Cheng, 1996). It has a level for each
+// priority, and within a level a flow for each namespace. The rules are:
 //
-// Each priority, and each namespace within a priority, is charged for the time for which its keys hold a worker. The
-// next key comes from the priority that was charged least in proportion to its share, and is the oldest key of the
-// namespace that was charged least there. A running key is charged as time passes, and also counts with a deposit, so
-// that slow keys cannot take all workers before they are known to be slow. A priority or namespace that had nothing
-// queued catches up with the others when it returns, so it cannot save up the time that it did not use. Each therefore
-// gets its share of the workers' time, however many and however slow its keys are, and what it leaves goes to the rest.
+//  1. While a key holds a worker, its level and its flow are charged for that time. The charge of a level is divided by
+//     its share.
+//  2. The next key comes from the level with the lowest charge, and is the oldest one in the flow with the lowest
+//     charge there.
+//  3. Each running key adds a deposit to both charges until it is done. Otherwise slow keys could take all workers at
+//     once, before they have been charged anything.
+//  4. When a level or a flow had nothing queued and gets a key, its charge is raised to that of the others. Otherwise it
+//     could save up the time that it did not use, and then hold up everybody else.
+//
+// So each gets its share of the workers' time, however many and however slow its keys are, and what it leaves goes to the
+// rest. A fairQueue is not safe for concurrent use: the tracker's mutex guards it.
 type fairQueue struct {
-	levels       [High + 1]level
-	running      []*flow // one element for each running key
-	chargedUntil time.Time
+	levels       [High + 1]level // by Priority
+	running      []*flow         // one element for each running key
+	chargedUntil time.Time       // when chargeRunning was last called
 }
 
 // Charges are seconds of worker time. They are float64 because a time.Duration would overflow: that of 1,000 busy
@@ -43,7 +49,7 @@ type level struct {
 	arrivals uint64           // how often a flow has joined waiting
 
 	// virtualTime is what a flow would have been charged if it had always been there and had always got an equal part.
-	// A new flow starts from it. If it started from the least charged flow, a stream of new ones would starve the rest.
+	// A new flow starts from it (rule 4). If it started from the lowest charge, a stream of new flows would starve the rest.
 	virtualTime float64
 }
 
@@ -65,7 +71,7 @@ type position struct {
 	element *list.Element // in flow.keys
 }
 
-// The lowest rank is served first.
+// rank is the charge plus the deposits (rule 3). The lowest rank is served first.
 func (l *level) rank() float64 { return l.charged + deposit*float64(l.running)/l.share }
 func (f *flow) rank() float64  { return f.charged + deposit*float64(f.running) }
 
@@ -95,25 +101,28 @@ func (q *fairQueue) push(i *item, now time.Time) {
 		l.flows[f.namespace] = f
 	}
 	if f.keys.Len() == 0 {
+		f.charged = max(f.charged, l.virtualTime)
 		l.arrivals++
-		f.charged, f.arrival = max(f.charged, l.virtualTime), l.arrivals
+		f.arrival = l.arrivals
 		heap.Push(&l.waiting, f)
 	}
 	i.position = position{flow: f, element: f.keys.PushBack(i)}
 	l.queued++
 }
 
-// catchUp is called for a priority that had no key queued.
+// catchUp applies rule 4 to a level that had no key queued.
 func (q *fairQueue) catchUp(priority Priority) {
 	l, least := &q.levels[priority], q.leastCharged()
 	l.charged = max(l.charged, least)
-	if priority == High { // an edit must not pay for earlier ones that hung; the rest of the debt keeps others from starving
+	if priority == High {
+		// An edit must not wait because earlier edits have hung, so High is forgiven its excess charge. One deposit of it
+		// remains, or an object that keeps triggering itself would always be next.
 		l.charged = min(l.charged, least+deposit/l.share)
 	}
 }
 
-// leastCharged returns the lowest charge of a level that waits. If none does, nobody has been held up, and so it returns
-// the highest, from which all start even.
+// leastCharged returns the lowest charge among the levels that have keys queued. If the queue is empty, no level is being
+// held up by another. It then returns the highest charge, so that the past no longer counts against any of them.
 func (q *fairQueue) leastCharged() float64 {
 	if q.len() == 0 {
 		return max(q.levels[Low].charged, q.levels[Normal].charged, q.levels[High].charged)
@@ -140,8 +149,11 @@ func (q *fairQueue) pop(now time.Time) *item {
 	l := q.nextLevel()
 	f := l.waiting[0]
 	i := f.keys.Front().Value.(*item)
-	l.virtualTime = max(l.virtualTime, f.charged) // f gets more than an equal part if others have no use for theirs
 	f.dequeue(i)
+
+	// f can be ahead of virtualTime, because it also gets the time that other flows leave unused. A new flow must not get
+	// credit for that.
+	l.virtualTime = max(l.virtualTime, f.charged)
 
 	q.running = append(q.running, f)
 	l.running++
@@ -160,7 +172,7 @@ func (q *fairQueue) nextLevel() (next *level) {
 	return next
 }
 
-// finish stops charging for an item from pop. A second call has no effect.
+// finish stops charging for an item from pop. A second call has no effect: it comes when an abandoned reconcile returns.
 func (q *fairQueue) finish(i *item, now time.Time) {
 	f := i.position.flow
 	if f == nil {
@@ -187,14 +199,16 @@ func (q *fairQueue) chargeRunning(now time.Time) {
 	}
 }
 
+// charge adds worker time to the charges of f and its level.
 func (f *flow) charge(seconds float64) {
 	l := f.level
 	l.charged += seconds / l.share
-	if l.queued > 0 { // or else no namespace is held up
-		l.virtualTime += seconds / float64(len(l.flows))
-		f.charged += seconds
-		f.reorder()
+	if l.queued == 0 {
+		return // f holds up no other namespace, so this time must not count against it later
 	}
+	l.virtualTime += seconds / float64(len(l.flows))
+	f.charged += seconds
+	f.reorder()
 }
 
 // reorder must be called after the rank of f has changed.

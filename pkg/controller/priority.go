@@ -42,7 +42,7 @@ func (p Priority) String() string {
 	return fmt.Sprintf("Priority(%d)", int(p))
 }
 
-// MarshalText makes JSON contain the name too.
+// MarshalText returns the same as String, so that JSON has the name instead of a number.
 func (p Priority) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
 // clamp returns the nearest of the three priorities.

@@ -22,8 +22,11 @@ func NewCappedRateLimiter[T comparable](baseDelay, maxDelay time.Duration) workq
 	return jitterRateLimiter[T]{workqueue.NewTypedItemExponentialFailureRateLimiter[T](baseDelay, maxDelay)}
 }
 
+// jitterRateLimiter shortens each delay of another rate limiter by up to half.
 type jitterRateLimiter[T comparable] struct{ workqueue.TypedRateLimiter[T] }
 
 func (r jitterRateLimiter[T]) When(key T) time.Duration {
-	return time.Duration(float64(r.TypedRateLimiter.When(key)) * (1 - rand.Float64()/2))
+	backoff := r.TypedRateLimiter.When(key)
+	jitter := time.Duration(rand.Float64() * float64(backoff) / 2)
+	return backoff - jitter
 }

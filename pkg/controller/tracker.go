@@ -12,8 +12,11 @@ import (
 // HistorySize is the number of outcomes that Queue.Recent returns at most.
 const HistorySize = 1000
 
-// tracker follows each key through its states. It is the workqueue.Queue inside client-go's workqueue, which passes it
-// nothing but keys, so Queue tells it the rest. It leaves the order of the queued keys to a fairQueue.
+// tracker follows each key through its states, and leaves the order of the queued keys to a fairQueue. It has two callers:
+//
+//   - client-go's workqueue stores its keys here, through the interface workqueue.Queue: Push, Touch, Len and Pop.
+//   - That interface passes nothing but keys. So Queue reports a key's priority, delay and outcome directly, and when it
+//     is done.
 type tracker struct {
 	mu      sync.Mutex
 	items   map[cache.ObjectName]*item
@@ -108,7 +111,8 @@ func (t *tracker) Pop() cache.ObjectName {
 	now := time.Now()
 	i := t.order.pop(now)
 	i.waited = now.Sub(i.Since)
-	if !i.Due.After(now) { // or else an event came first, and client-go still adds the key at that time
+	// If an event has enqueued the key before it was due, client-go will still add it at that time, so Due stays.
+	if !i.Due.After(now) {
 		i.Due = time.Time{}
 	}
 	i.enter(Processing, now)
@@ -141,7 +145,7 @@ func (t *tracker) abandon(key cache.ObjectName) {
 	}
 }
 
-// done drops the item of a processed key, unless there is something left to say about it.
+// done moves a processed key to its next state, or forgets it.
 func (t *tracker) done(key cache.ObjectName) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -153,7 +157,9 @@ func (t *tracker) done(key cache.ObjectName) {
 	switch {
 	case !i.Due.IsZero():
 		i.enter(Delayed, now)
-	case i.Last.ConsecutiveFailures > 0 || i.nextPriority > Low:
+	case i.Last.ConsecutiveFailures > 0: // a terminal error stays visible until the next reconcile
+		i.enter(Idle, now)
+	case i.nextPriority > Low: // it was added meanwhile, and client-go is about to call Push, which needs the priority
 		i.enter(Idle, now)
 	default:
 		delete(t.items, key)
