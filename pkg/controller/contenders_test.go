@@ -18,9 +18,10 @@ type addFunc func(cache.ObjectName, Priority)
 // withRun is a Queue with its defaults.
 func withRun(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
 	q := NewQueue("", Options{Workers: workers})
+	silent := klog.NewContext(t.Context(), klog.Logger{}) // Run logs each failure
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := q.Run(klog.NewContext(t.Context(), klog.Logger{}), reconcile); err != nil { // it would log each failure
+		if err := q.Run(silent, reconcile); err != nil {
 			t.Errorf("Run returned %v, want nil", err)
 		}
 	})

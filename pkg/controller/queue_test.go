@@ -16,29 +16,6 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-func key(namespace, name string) cache.ObjectName { return cache.NewObjectName(namespace, name) }
-
-// newQueue returns a Queue that is shut down when the test ends.
-func newQueue(t testing.TB, o Options) *Queue {
-	q := NewQueue("test", o)
-	t.Cleanup(q.ShutDown)
-	return q
-}
-
-// serve empties q with one worker that takes the same time for each key, and returns the names in the order of service.
-func serve(q *Queue, takes time.Duration) (names []string) {
-	for q.Len() > 0 {
-		k, _ := q.Get()
-		names = append(names, k.Name)
-		time.Sleep(takes)
-		q.Done(k)
-	}
-	return names
-}
-
-// drain is serve with keys that take no time.
-func drain(q *Queue) (names []string) { return serve(q, 0) }
-
 func TestOrderOfKeysThatTakeEqualTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(t, Options{Shares: map[Priority]int{High: 9, Low: 2}})
@@ -203,14 +180,6 @@ func TestRandomCallsHaveTheSameEffectAsInClientGo(t *testing.T) {
 			}
 		})
 	}
-}
-
-func getAll(q workqueue.TypedInterface[cache.ObjectName]) (keys []cache.ObjectName) {
-	for q.Len() > 0 {
-		k, _ := q.Get()
-		keys = append(keys, k)
-	}
-	return keys
 }
 
 func compareKeys(a, b cache.ObjectName) int { return strings.Compare(a.String(), b.String()) }

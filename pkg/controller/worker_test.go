@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,29 +14,6 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/textlogger"
 )
-
-// run runs q until the test ends, and then waits for Run to return. The clock of a synctest bubble stops with its
-// test, so a reconcile that still waited for its deadline would never end.
-func run(t *testing.T, q *Queue, reconcile ReconcileFunc) {
-	var running sync.WaitGroup
-	running.Go(func() {
-		if err := q.Run(t.Context(), reconcile); err != nil {
-			t.Errorf("Run returned %v, want nil", err)
-		}
-	})
-	t.Cleanup(running.Wait)
-}
-
-// returning returns a reconcile function that always returns err.
-func returning(err error) ReconcileFunc {
-	return func(context.Context, cache.ObjectName) (Result, error) { return Result{}, err }
-}
-
-// advance lets fake time pass, and waits for all that happens at the last instant.
-func advance(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
-}
 
 // countResults returns how many reconciles of a key have had a result.
 func countResults(q *Queue, key cache.ObjectName, result ResultType) (count int) {

@@ -2,8 +2,6 @@ package controller
 
 import (
 	"context"
-	"errors"
-	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -19,10 +17,6 @@ import (
 
 // The tests in this file run a restart and some edits on a fake clock, with our queue and with client-go's. The workloads
 // are seeded, but the jitter of retries and the order of goroutines are not, so the figures vary a little.
-
-var seed = flag.Uint64("seed", 0, "the seed of the first random workload")
-
-var errDown = errors.New("the dependency is down")
 
 // object says what the reconciles of a key do.
 type object struct {

@@ -1,0 +1,73 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
+)
+
+var seed = flag.Uint64("seed", 0, "the seed of the first random workload")
+
+var errDown = errors.New("the dependency is down")
+
+func key(namespace, name string) cache.ObjectName { return cache.NewObjectName(namespace, name) }
+
+// newQueue returns a Queue that is shut down when the test ends.
+func newQueue(t testing.TB, o Options) *Queue {
+	q := NewQueue("test", o)
+	t.Cleanup(q.ShutDown)
+	return q
+}
+
+// serve empties q with one worker that takes the same time for each key, and returns the names in the order of service.
+func serve(q *Queue, takes time.Duration) (names []string) {
+	for q.Len() > 0 {
+		k, _ := q.Get()
+		names = append(names, k.Name)
+		time.Sleep(takes)
+		q.Done(k)
+	}
+	return names
+}
+
+// drain is serve with keys that take no time.
+func drain(q *Queue) (names []string) { return serve(q, 0) }
+
+// getAll takes all queued keys, and does not call Done.
+func getAll(q workqueue.TypedInterface[cache.ObjectName]) (keys []cache.ObjectName) {
+	for q.Len() > 0 {
+		k, _ := q.Get()
+		keys = append(keys, k)
+	}
+	return keys
+}
+
+// run runs q until the test ends, and then waits for Run to return. The clock of a synctest bubble stops with its
+// test, so a reconcile that still waited for its deadline would never end.
+func run(t *testing.T, q *Queue, reconcile ReconcileFunc) {
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := q.Run(t.Context(), reconcile); err != nil {
+			t.Errorf("Run returned %v, want nil", err)
+		}
+	})
+	t.Cleanup(running.Wait)
+}
+
+// returning returns a reconcile function that always returns err.
+func returning(err error) ReconcileFunc {
+	return func(context.Context, cache.ObjectName) (Result, error) { return Result{}, err }
+}
+
+// advance lets fake time pass, and waits for all that happens at the last instant.
+func advance(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
