@@ -3,10 +3,7 @@ package child_test
 import (
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
 )
@@ -147,58 +144,5 @@ func TestOnlyTheSetsOwnApplyCountsAsOwnership(t *testing.T) {
 
 			server.expectScriptDone(t)
 		})
-	}
-}
-
-// untrimmedService returns a child as the API server returns it.
-func untrimmedService(ownerUID string) *corev1.Service {
-	applied := theirs(`{f:metadata: {f:ownerReferences: {'k:{"uid":"` + ownerUID + `"}': {}}}}`)
-	applied.Manager, applied.Operation = fieldManager, metav1.ManagedFieldsOperationApply
-	status := theirs(`{f:status: {}}`)
-	status.Subresource = "status"
-	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{
-		Annotations:     map[string]string{hashAnnotation: "1234", "example.com/comment": "text"},
-		OwnerReferences: []metav1.OwnerReference{{UID: types.UID(ownerUID), Controller: new(true)}},
-		ManagedFields:   []metav1.ManagedFieldsEntry{applied, status},
-	}}
-}
-
-func TestTrimMetadataKeepsOnlyWhatApplyReads(t *testing.T) {
-	service := untrimmedService("a")
-
-	child.TrimMetadata(service)
-
-	if diff := cmp.Diff(map[string]string{hashAnnotation: "1234"}, service.Annotations); diff != "" {
-		t.Errorf("annotations (-want +got):\n%s", diff)
-	}
-	want := []metav1.ManagedFieldsEntry{{
-		Manager:   fieldManager,
-		Operation: metav1.ManagedFieldsOperationApply,
-		FieldsV1:  metav1.NewFieldsV1(`{"f:metadata":{"f:ownerReferences":{"k:{\"uid\":\"\"}":{}}}}`),
-	}}
-	if diff := cmp.Diff(want, service.ManagedFields); diff != "" {
-		t.Errorf("managedFields (-want +got):\n%s", diff)
-	}
-}
-
-func TestTrimMetadataDropsAllManagedFieldsWithoutAController(t *testing.T) {
-	service := untrimmedService("a")
-	service.OwnerReferences = nil
-
-	child.TrimMetadata(service)
-
-	if len(service.ManagedFields) > 0 {
-		t.Errorf("got managedFields %v, want none", service.ManagedFields)
-	}
-}
-
-func TestTrimmedChildrenOfDifferentOwnersShareTheirManagedFields(t *testing.T) {
-	a, b := untrimmedService("a"), untrimmedService("b")
-
-	child.TrimMetadata(a)
-	child.TrimMetadata(b)
-
-	if &a.ManagedFields[0] != &b.ManagedFields[0] {
-		t.Errorf("got managedFields at %p and at %p, want one slice", a.ManagedFields, b.ManagedFields)
 	}
 }

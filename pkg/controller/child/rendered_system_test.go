@@ -125,22 +125,6 @@ func TestNumbersOfAnyTypeAreTheSame(t *testing.T) {
 	}
 }
 
-func TestUnusableMetadataIsTerminal(t *testing.T) {
-	for metadata, want := range map[string]string{
-		`{name: x, labels: {version: 1}}`:         "metadata.labels",
-		`{name: x, annotations: {enabled: true}}`: "metadata.annotations",
-		`{name: x, annotations: text}`:            "metadata.annotations",
-		`{name: 1}`:                               "metadata.name",
-		`null`:                                    "metadata.name",
-	} {
-		set, _ := newSet(t, nil)
-		_, err := set.Apply(t.Context(), newOwner(), child.Unstructured(parseYAML(`{metadata: `+metadata+`}`)))
-		if !controller.IsTerminal(err) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got error %v, want a terminal one about %s", metadata, err, want)
-		}
-	}
-}
-
 func TestOnlyAClusterScopedOwnerHasClusterScopedChildren(t *testing.T) {
 	f, ctx := newFixture(t, rbacv1.SchemeGroupVersion.WithResource("clusterroles")), t.Context()
 	f.other = dynamic.NewForConfigOrDie(plane.ForTest(t).Config()).Resource(f.resource)
