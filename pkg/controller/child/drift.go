@@ -24,7 +24,7 @@ type drift struct {
 
 // findDrift returns the drift of a child whose configuration has not changed. owned is what this Set has applied.
 func (s *Set[T]) findDrift(owner metav1.Object, desired *unstructured.Unstructured, current T, owned *fieldpath.Set) []drift {
-	fields := missingFields(owned, desired, current)
+	fields := s.missingFields(owned, desired, current)
 	if len(fields) > 1 { // kubectl rollout undo also restores the hash, which means nothing to its user
 		fields = slices.DeleteFunc(fields, func(field fieldpath.Path) bool {
 			return field.Equals(hashPath) || field.Equals(pathOf("metadata", "annotations")) && len(desired.GetAnnotations()) == 1
@@ -57,7 +57,7 @@ func (s *Set[T]) otherManagers(child T, fields []fieldpath.Path) []string {
 		if s.isOurs(entry) {
 			continue
 		}
-		theirs := fieldsOf(entry)
+		theirs := s.fieldsOf(entry)
 		for i, field := range fields {
 			if managers[i] == "" && hasPartOf(theirs, field) {
 				managers[i] = entry.Manager

@@ -26,15 +26,15 @@ func (s *Set[T]) evictReplacements(ctx context.Context, patch *unstructured.Unst
 	}
 	live.SetResourceVersion(patch.GetResourceVersion()) // the version whose owner was checked
 	// A configured field without any manager is absent. Its replacement is among its siblings.
-	all := managedFields(live, func(metav1.ManagedFieldsEntry) bool { return true })
+	all := s.allFields(live)
 	parents := fieldpath.NewSet()
-	for _, absent := range missingFields(all, patch, live) {
+	for _, absent := range s.missingFields(all, patch, live) {
 		if len(absent) > 2 && *absent[0].FieldName != "metadata" { // never the whole spec, or labels and annotations
 			parents.Insert(absent[:len(absent)-1])
 		}
 	}
 	rejected := rejectedFields(rejection, patch, live)
-	replacements := within(all, parents.Union(rejected)).Union(rejected).Difference(managedFields(live, s.isOurs))
+	replacements := within(all, parents.Union(rejected)).Union(rejected).Difference(s.ourFields(live))
 	if replacements.Empty() || !s.validAlone(ctx, patch) {
 		return none, rejection
 	}
@@ -50,7 +50,7 @@ func (s *Set[T]) evictReplacements(ctx context.Context, patch *unstructured.Unst
 		})
 	}
 	for i, entry := range entries {
-		fields := fieldsOf(entry).Difference(replacements)
+		fields := s.fieldsOf(entry).Difference(replacements)
 		if s.isOurs(entry) {
 			fields = fields.Union(replacements)
 		}

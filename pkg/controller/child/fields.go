@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
@@ -38,29 +37,9 @@ func contentOf(o informer.Object) map[string]any {
 	return content
 }
 
-// fieldsOf parses an entry. The result is shared and must not be modified.
-func fieldsOf(entry metav1.ManagedFieldsEntry) *fieldpath.Set {
-	return memoize(parsedFields, entry.FieldsV1.GetRawString(), func() *fieldpath.Set {
-		fields := fieldpath.NewSet()
-		_ = fields.FromJSON(entry.FieldsV1.GetRawReader()) // fields that fail to parse count as not owned
-		return fields
-	})
-}
-
-// managedFields returns the union of the selected managedFields entries.
-func managedFields(o metav1.Object, selected func(metav1.ManagedFieldsEntry) bool) *fieldpath.Set {
-	fields := fieldpath.NewSet()
-	for _, entry := range o.GetManagedFields() {
-		if selected(entry) {
-			fields = fields.Union(fieldsOf(entry))
-		}
-	}
-	return fields
-}
-
 // missingFields returns, sorted, the fields of desired that are not in owned. A field manager loses a field whenever
 // another writer changes or removes it, so this detects drift without a schema and without comparing values.
-func missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, current informer.Object) []fieldpath.Path {
+func (s *Set[T]) missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, current T) []fieldpath.Path {
 	var live any
 	if mayBeFreeForm(desired.GroupVersionKind().Group) {
 		live = contentOf(current)
@@ -72,7 +51,7 @@ func missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, cur
 		return nil
 	}
 	var missing []fieldpath.Path
-	leaves := managedFields(current, func(metav1.ManagedFieldsEntry) bool { return true }).Leaves()
+	leaves := s.allFields(current).Leaves()
 	for _, field := range candidates {
 		if !hasNothingToOwn(field.value, field.path, leaves) {
 			missing = append(missing, field.path)

@@ -67,7 +67,7 @@ func (s *Set[T]) appliedGeneration(owner metav1.Object, child T) int64 {
 func (s *Set[T]) appliedFor(child T) (owner types.UID, generation int64) {
 	uid, number, _ := strings.Cut(child.GetAnnotations()[generationAnnotation], "/")
 	generation, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || !managedFields(child, s.isOurs).Has(generationPath) {
+	if err != nil || !s.ourFields(child).Has(generationPath) {
 		return "", 0
 	}
 	return types.UID(uid), generation

@@ -15,19 +15,8 @@ import (
 // metadata that is not in Set.Retain. It must not modify the resulting managedFields, which objects share. Never pass a
 // trimmed object to a client's Update.
 func TrimMetadata(o informer.Object) {
-	var kept []metav1.ManagedFieldsEntry
-	var key strings.Builder
-	for _, entry := range o.GetManagedFields() {
-		if ref := metav1.GetControllerOfNoCopy(o); ref != nil && entry.Subresource != "status" {
-			// Apply reads neither the time nor the key of the owner reference, in which all children differ.
-			const uidKey = `k:{\"uid\":\"`
-			fields := strings.Replace(entry.FieldsV1.GetRawString(), uidKey+string(ref.UID), uidKey, 1)
-			entry.Time, entry.FieldsV1 = nil, metav1.NewFieldsV1(fields)
-			kept = append(kept, entry)
-			fmt.Fprintf(&key, "%q %s %q %q %s\n", entry.Manager, entry.Operation, entry.Subresource, entry.APIVersion, fields)
-		}
-	}
-	o.SetManagedFields(memoize(trimmedEntries, key.String(), func() []metav1.ManagedFieldsEntry { return kept }))
+	o.SetManagedFields(intern(trimManagedFields(o)))
+
 	annotations := map[string]string{}
 	for _, name := range []string{hashAnnotation, generationAnnotation} {
 		if value, found := o.GetAnnotations()[name]; found {
@@ -37,17 +26,40 @@ func TrimMetadata(o informer.Object) {
 	o.SetAnnotations(annotations)
 }
 
-// Most children of a kind have the same managedFields, so those are stored once and parsed once.
-var trimmedEntries, parsedFields = lru.New(128), lru.New(32)
+// trimManagedFields returns the entries that Apply reads. It leaves out the two things in which the entries of similar
+// children differ, their time and the UID of the owner, so that those children can share them.
+func trimManagedFields(o metav1.Object) (kept []metav1.ManagedFieldsEntry) {
+	controller := metav1.GetControllerOfNoCopy(o)
+	if controller == nil {
+		return nil // Apply reads such an object from the API server
+	}
+	for _, entry := range o.GetManagedFields() {
+		if entry.Subresource != "status" {
+			const uidKey = `k:{\"uid\":\"`
+			fields := strings.Replace(entry.FieldsV1.GetRawString(), uidKey+string(controller.UID), uidKey, 1)
+			entry.Time, entry.FieldsV1 = nil, metav1.NewFieldsV1(fields)
+			kept = append(kept, entry)
+		}
+	}
+	return kept
+}
 
-// memoize returns a recent result of compute for the same key. It does not retain large keys.
-func memoize[V any](recent *lru.Cache, key string, compute func() V) V {
-	if result, found := recent.Get(key); found {
-		return result.(V)
+// interned does for managedFields what the package unique does for comparable values. Like the table of that package it
+// is global, and only the use of memory depends on what it holds.
+var interned = lru.New(128)
+
+// intern returns an equal slice that another object already has, or else entries.
+func intern(entries []metav1.ManagedFieldsEntry) []metav1.ManagedFieldsEntry {
+	var text strings.Builder
+	for _, e := range entries {
+		fmt.Fprintf(&text, "%q %s %q %q %s\n", e.Manager, e.Operation, e.Subresource, e.APIVersion, e.FieldsV1.GetRawBytes())
 	}
-	result := compute()
-	if len(key) <= 8<<10 {
-		recent.Add(key, result)
+	key := text.String()
+	if shared, found := interned.Get(key); found {
+		return shared.([]metav1.ManagedFieldsEntry)
 	}
-	return result
+	if len(key) <= maxRememberedBytes {
+		interned.Add(key, entries)
+	}
+	return entries
 }
