@@ -17,34 +17,43 @@ import (
 
 // drift is a field of a child that is not as Apply wants it.
 type drift struct {
-	field    string
-	manager  string // who has it now. The API server does not record who has removed a field.
-	expected bool   // it does not come from another writer, or nothing shows that
+	field   string
+	manager string // who owns it now, or "": the API server does not record who has removed a field
+	foreign bool   // another writer has caused it, so reverting it is worth an Event
 }
 
 // findDrift returns the drift of a child whose configuration has not changed. owned is what this Set has applied.
 func (s *Set[T]) findDrift(owner metav1.Object, desired *unstructured.Unstructured, current T, owned *fieldpath.Set) []drift {
-	fields := s.missingFields(owned, desired, current)
-	if len(fields) > 1 { // kubectl rollout undo also restores the hash, which means nothing to its user
-		fields = slices.DeleteFunc(fields, func(field fieldpath.Path) bool {
-			return field.Equals(hashPath) || field.Equals(pathOf("metadata", "annotations")) && len(desired.GetAnnotations()) == 1
-		})
+	lost := s.missingFields(owned, desired, current)
+	if len(lost) > 1 { // kubectl rollout undo also restores the hash, which would mean nothing in a message to its user
+		lost = slices.DeleteFunc(lost, func(field fieldpath.Path) bool { return isOnlyTheHash(field, desired) })
 	}
-	configured := len(fields)
+	var outdated []fieldpath.Path // these follow the owner, so they can differ without any other writer
 	if shardOf(current) != shardOf(owner) {
-		fields = append(fields, shardPath)
+		outdated = append(outdated, shardPath)
 	}
 	if s.namesOtherVersion(current) {
-		fields = append(fields, pathOf("metadata", "ownerReferences"))
+		outdated = append(outdated, pathOf("metadata", "ownerReferences"))
 	}
 
-	drifts := make([]drift, len(fields))
-	for i, manager := range s.otherManagers(current, fields) {
-		// A child that is taken over was never applied. The shard and the API version change with the owner, too.
-		expected := owned.Empty() || manager == s.fieldManager || i >= configured && manager == ""
-		drifts[i] = drift{field: fields[i].String(), manager: manager, expected: expected}
+	// A child that was never applied is being taken over. The controller may also write to it by other means than Apply.
+	mayBeForeign := func(manager string) bool { return !owned.Empty() && manager != s.fieldManager }
+	var drifts []drift
+	for i, manager := range s.otherManagers(current, lost) {
+		drifts = append(drifts, drift{field: lost[i].String(), manager: manager, foreign: mayBeForeign(manager)})
+	}
+	for i, manager := range s.otherManagers(current, outdated) {
+		drifts = append(drifts, drift{field: outdated[i].String(), manager: manager, foreign: manager != "" && mayBeForeign(manager)})
 	}
 	return drifts
+}
+
+// isOnlyTheHash reports whether desired has nothing but the hashAnnotation at field.
+func isOnlyTheHash(field fieldpath.Path, desired metav1.Object) bool {
+	if field.Equals(pathOf("metadata", "annotations")) {
+		return len(desired.GetAnnotations()) == 1
+	}
+	return field.Equals(hashPath)
 }
 
 // otherManagers returns for each field the manager that owns it or a part of it, or "". It ignores this Set's applies.
@@ -82,24 +91,18 @@ func hasPartOf(fields *fieldpath.Set, path fieldpath.Path) bool {
 	return true
 }
 
-func describeWriter(manager string) string {
-	if manager == "" {
-		return "another writer"
-	}
-	return fmt.Sprintf("field manager %q", manager)
-}
-
 // revert overwrites the drift of a child, if it has any, unless all of it is in fights that are paused. It returns an
 // error for as long as a field is contested, whoever has it at the moment, so that the status of the owner is steady.
 func (s *Set[T]) revert(ctx context.Context, owner metav1.Object, desired *unstructured.Unstructured,
 	current T, drifts []drift) (none T, _ error) {
 	child, fights := current, s.loadFights(owner, desired, current)
-	if fights.allowRevert(drifts) {
+	fights.prolong(drifts)
+	if fights.isRevertDue(drifts) {
 		var err error
 		if child, err = s.overwrite(ctx, owner, desired, current); err != nil {
 			return none, err
 		}
-		if child.GetResourceVersion() != current.GetResourceVersion() {
+		if child.GetResourceVersion() != current.GetResourceVersion() { // a write that changes nothing reverts nothing
 			fights.countRevert(drifts)
 			s.recordRevert(owner, child, drifts)
 		}
@@ -111,28 +114,43 @@ func (s *Set[T]) revert(ctx context.Context, owner metav1.Object, desired *unstr
 	return child, nil
 }
 
-// recordRevert tells the owner's users whose change did not last.
+// recordRevert tells the owner's users by an Event whose change did not last.
 func (s *Set[T]) recordRevert(owner metav1.Object, child T, drifts []drift) {
-	const maxNamed = 3
 	object, isObject := owner.(runtime.Object)
-	var named, anonymous []string
-	for _, d := range drifts {
-		switch {
-		case d.expected:
-		case d.manager == "":
-			anonymous = append(anonymous, d.field+", removed by another writer")
-		default:
-			named = append(named, d.field+", changed by "+describeWriter(d.manager))
-		}
-	}
-	changes := slices.Concat(named, anonymous)
-	if s.Events == nil || !isObject || len(changes) == 0 {
+	changes := describeForeignChanges(drifts)
+	if s.Events == nil || !isObject || changes == "" {
 		return
-	}
-	if len(changes) > maxNamed {
-		changes = append(changes[:maxNamed], fmt.Sprintf("and %d more", len(changes)-maxNamed))
 	}
 	s.Events.Event(object, corev1.EventTypeWarning, "Reverted", status.Sanitize(fmt.Sprintf(
 		"%v %q: reverted %s. Change the %s instead. Fields that were added are still there.",
-		s.cached, child.GetName(), strings.Join(changes, "; "), s.ownerKind.Kind)))
+		s.cached, child.GetName(), changes, s.ownerKind.Kind)))
+}
+
+// describeForeignChanges lists a few of the foreign drifts, and prefers those whose writer is known. It returns "" if
+// there are none.
+func describeForeignChanges(drifts []drift) string {
+	const maxListed = 3
+	var changed, removed []string
+	for _, d := range drifts {
+		if !d.foreign {
+			continue
+		}
+		if d.manager == "" {
+			removed = append(removed, d.field+", removed by another writer")
+		} else {
+			changed = append(changed, d.field+", changed by "+describeWriter(d.manager))
+		}
+	}
+	changes := slices.Concat(changed, removed)
+	if len(changes) > maxListed {
+		changes = append(changes[:maxListed], fmt.Sprintf("and %d more", len(changes)-maxListed))
+	}
+	return strings.Join(changes, "; ")
+}
+
+func describeWriter(manager string) string {
+	if manager == "" {
+		return "another writer"
+	}
+	return fmt.Sprintf("field manager %q", manager)
 }

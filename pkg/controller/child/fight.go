@@ -2,16 +2,19 @@ package child
 
 import (
 	"fmt"
-	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Two writers that revert each other never stop, and each round may restart pods. So Apply gives way. A writer that has
-// its way is silent, just like one that is gone, and only another revert tells them apart. Those get rarer and rarer.
+// A fight is another writer changing a field again and again, while Apply reverts it. That would never end, and each
+// round may restart pods. So after a few reverts, Apply pauses and leaves the other writer's value in place.
+//
+// During a pause, the other writer has no reason to write. Whether it is still there shows only after the next revert.
+// So Apply does not give up, but doubles the pause each time.
 const (
 	contestedAfter = 5                // reverts of one field
 	quietPeriod    = 10 * time.Minute // a revert that lasts this long ends a fight
@@ -38,8 +41,8 @@ func (s *Set[T]) contestedError(child T, field, manager string) error {
 // fight has the recent reverts of one field.
 type fight struct {
 	reverts     int
-	manager     string // whose change was reverted last
-	pause       time.Duration
+	manager     string        // whose change was reverted last
+	pause       time.Duration // 0 until the field is contested
 	pausedUntil time.Time
 	ends        time.Time // unless the field is changed again
 }
@@ -59,12 +62,17 @@ type intent struct {
 // loadFights returns a copy of the fights over child that have not ended.
 func (s *Set[T]) loadFights(owner, desired metav1.Object, child T) fights {
 	loaded := fights{
-		intent:  intent{desired.GetAnnotations()[hashAnnotation], shardOf(owner), owner.GetGeneration()},
+		intent:  intent{hash: hashOf(desired), shard: shardOf(owner), generation: owner.GetGeneration()},
 		byField: map[string]fight{},
 	}
-	if stored, found := s.fights.Get(child.GetUID()); found && stored.(fights).intent == loaded.intent {
-		maps.Copy(loaded.byField, stored.(fights).byField)
-		maps.DeleteFunc(loaded.byField, func(_ string, f fight) bool { return !time.Now().Before(f.ends) })
+	stored, found := s.fights.Get(child.GetUID())
+	if !found || stored.(fights).intent != loaded.intent {
+		return loaded
+	}
+	for field, f := range stored.(fights).byField {
+		if time.Now().Before(f.ends) {
+			loaded.byField[field] = f
+		}
 	}
 	return loaded
 }
@@ -77,19 +85,24 @@ func (s *Set[T]) storeFights(child T, f fights) {
 	s.fights.Set(child.GetUID(), f, maxPause+quietPeriod) // by then all have ended
 }
 
-// allowRevert reports whether one of drifts is not paused. It keeps the fights over the others from ending.
-func (all fights) allowRevert(drifts []drift) (allowed bool) {
-	for _, d := range drifts {
-		if f := all.byField[d.field]; time.Now().Before(f.pausedUntil) {
-			f.ends = f.pausedUntil.Add(quietPeriod)
-			all.byField[d.field] = f
-		} else {
-			allowed = true
-		}
-	}
-	return allowed
+func (f fight) isPaused() bool { return time.Now().Before(f.pausedUntil) }
+
+// isRevertDue reports whether there is a drift whose field is not paused.
+func (all fights) isRevertDue(drifts []drift) bool {
+	return slices.ContainsFunc(drifts, func(d drift) bool { return !all.byField[d.field].isPaused() })
 }
 
+// prolong keeps the fight over a field that has drifted during its pause from ending before the next revert.
+func (all fights) prolong(drifts []drift) {
+	for _, d := range drifts {
+		if f := all.byField[d.field]; f.isPaused() {
+			f.ends = f.pausedUntil.Add(quietPeriod)
+			all.byField[d.field] = f
+		}
+	}
+}
+
+// countRevert notes that drifts have been reverted, and starts a pause for the fields that are contested.
 func (all fights) countRevert(drifts []drift) {
 	now := time.Now()
 	for _, d := range drifts {
@@ -98,12 +111,14 @@ func (all fights) countRevert(drifts []drift) {
 		if f.reverts >= contestedAfter {
 			f.pause = min(max(2*f.pause, firstPause), maxPause)
 		}
-		f.manager, f.pausedUntil, f.ends = d.manager, now.Add(f.pause), now.Add(quietPeriod)
+		f.manager = d.manager
+		f.pausedUntil = now.Add(f.pause)
+		f.ends = now.Add(quietPeriod)
 		all.byField[d.field] = f
 	}
 }
 
-// contested returns the first contested field in alphabetical order.
+// contested returns the first contested field in alphabetical order, so that the error is the same each time.
 func (all fights) contested() (field, manager string, found bool) {
 	for name, f := range all.byField {
 		if f.reverts >= contestedAfter && (!found || name < field) {
