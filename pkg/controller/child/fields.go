@@ -32,15 +32,10 @@ func pathOf(names ...string) (path fieldpath.Path) {
 	return path
 }
 
-func contentOf(o informer.Object) map[string]any {
-	content, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o) // it was decoded from the API server's response
-	return content
-}
-
 // missingFields returns, sorted, the fields of desired that are not in owned. A field manager loses a field whenever
 // another writer changes or removes it, so this detects drift without a schema and without comparing values.
 func (s *Set[T]) missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, current T) []fieldpath.Path {
-	var live any
+	var live any // only needed for the one case in missingAt
 	if mayBeFreeForm(desired.GroupVersionKind().Group) {
 		live = contentOf(current)
 	}
@@ -67,13 +62,14 @@ type configuredField struct {
 	value any
 }
 
-// mayBeFreeForm reports whether a group can be one of custom resources. The values of built-in kinds must not be compared,
-// because the API server drops the empty ones.
+// mayBeFreeForm reports whether the kinds of a group can have fields without a schema, as only custom resources can. The
+// values of built-in kinds must not be compared, because the API server drops the empty ones.
 func mayBeFreeForm(group string) bool {
 	return strings.Contains(group, ".") && !builtInKinds().IsGroupRegistered(group)
 }
 
-// builtInKinds is not client-go's scheme.Scheme, because programs add their custom resources to that one.
+// builtInKinds is built on first use and never changes. client-go's scheme.Scheme would not do, because programs add
+// their custom resources to it.
 var builtInKinds = sync.OnceValue(func() *runtime.Scheme {
 	kinds := runtime.NewScheme()
 	utilruntime.Must(scheme.AddToScheme(kinds))
@@ -101,26 +97,14 @@ func hasNothingToOwn(desired any, path fieldpath.Path, leaves *fieldpath.Set) bo
 	}
 }
 
-// missingBelow is missingFields for the members of one map or list. live is its current value, or nil if unknown.
+// missingBelow is missingFields for the members of one map or list. live is its current value, or nil if unknown. The
+// paths in the result are relative to that map or list.
 func missingBelow(owned *fieldpath.Set, desired, live any) (missing []configuredField) {
-	check := func(element fieldpath.PathElement, desired, live any) {
-		if below, found := owned.Children.Get(element); found {
-			for _, field := range missingBelow(below, desired, live) {
-				missing = append(missing, configuredField{append(fieldpath.Path{element}, field.path...), field.value})
-			}
-			return
-		}
-		// A free-form map that has lost all its keys looks like an atomic map that is intact. Only its value tells.
-		_, isMap := desired.(map[string]any)
-		if !owned.Members.Has(element) || isMap && live != nil && !equalButForDefaults(desired, live) {
-			missing = append(missing, configuredField{fieldpath.Path{element}, desired})
-		}
-	}
 	switch desired := desired.(type) {
 	case map[string]any:
 		liveFields, _ := live.(map[string]any)
 		for name, field := range desired {
-			check(fieldpath.PathElement{FieldName: &name}, field, liveFields[name])
+			missing = append(missing, missingAt(owned, fieldpath.PathElement{FieldName: &name}, field, liveFields[name])...)
 		}
 	case []any:
 		index := newListIndex(owned)
@@ -131,13 +115,32 @@ func missingBelow(owned *fieldpath.Set, desired, live any) (missing []configured
 		}
 		for i, item := range desired {
 			if element := index.elementFor(item); element != nil {
-				check(*element, item, liveByElement[element])
+				missing = append(missing, missingAt(owned, *element, item, liveByElement[element])...)
 			} else {
-				check(fieldpath.PathElement{Index: &i}, item, nil)
+				missing = append(missing, missingAt(owned, fieldpath.PathElement{Index: &i}, item, nil)...)
 			}
 		}
 	}
 	return missing
+}
+
+// missingAt is missingBelow for one member, which element names.
+func missingAt(owned *fieldpath.Set, element fieldpath.PathElement, desired, live any) []configuredField {
+	if below, found := owned.Children.Get(element); found {
+		missing := missingBelow(below, desired, live)
+		for i := range missing {
+			missing[i].path = append(fieldpath.Path{element}, missing[i].path...)
+		}
+		return missing
+	}
+	// In managedFields, a free-form map that has lost all its keys looks like an atomic map that is intact. Only its value
+	// tells them apart.
+	_, isMap := desired.(map[string]any)
+	isChangedMap := isMap && live != nil && !equalButForDefaults(desired, live)
+	if owned.Members.Has(element) && !isChangedMap {
+		return nil
+	}
+	return []configuredField{{path: fieldpath.Path{element}, value: desired}}
 }
 
 // equalButForDefaults reports whether live differs from desired only as defaulting can cause: by further keys in a map,

@@ -8,8 +8,8 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// listIndex finds the path element, such as [name="app"], under which an item of a list is owned. A tenant decides how
-// long a list is, so a search for each item would let one object occupy a worker.
+// listIndex finds the path element, such as [name="app"], under which an item of a list is owned. Searching the elements
+// for each item would take quadratic time, so a tenant could occupy a worker with one long list.
 type listIndex struct {
 	elements []fieldpath.PathElement
 	keyNames []string // none in a set
@@ -75,6 +75,6 @@ func (l *listIndex) identify(item any, names []string) string {
 		}
 		item = values
 	}
-	data, _ := json.Marshal(item) // it was decoded from JSON
+	data, _ := json.Marshal(item) // cannot fail: it was decoded from JSON
 	return string(data)
 }

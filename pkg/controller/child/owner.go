@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,8 +35,8 @@ func (s *Set[T]) CheckOwner(ctx context.Context, owner metav1.Object, child T) e
 	if applied <= owner.GetGeneration() && shardOf(child) == shardOf(owner) {
 		return nil
 	}
-	// Neither proves that owner is stale. The new shard of a move sees the same labels as the old one, and after a restore
-	// of etcd a child can have been applied for a generation that is lost.
+	// Neither difference proves that owner is stale. After an owner has moved, its new shard also finds the child in
+	// another shard. After a restore of etcd, a child can have been applied for a generation that is lost.
 	confirmed, err := s.confirmOwner(ctx, owner)
 	if err == nil && !confirmed && applied > owner.GetGeneration() {
 		return fmt.Errorf("%w: it has generation %d, and %v %s was applied for generation %d",
@@ -48,10 +47,7 @@ func (s *Set[T]) CheckOwner(ctx context.Context, owner metav1.Object, child T) e
 
 // recordGeneration sets the generationAnnotation.
 func recordGeneration(child, owner metav1.Object) {
-	annotations := map[string]string{}
-	maps.Copy(annotations, child.GetAnnotations())
-	annotations[generationAnnotation] = fmt.Sprintf("%s/%d", owner.GetUID(), owner.GetGeneration())
-	child.SetAnnotations(annotations)
+	setAnnotation(child, generationAnnotation, fmt.Sprintf("%s/%d", owner.GetUID(), owner.GetGeneration()))
 }
 
 // appliedGeneration returns the generation of owner for which this Set has last applied child, or 0 if that is unknown.
@@ -89,7 +85,7 @@ func (s *Set[T]) confirmOwner(ctx context.Context, owner metav1.Object) (confirm
 	case live.GetGeneration() > owner.GetGeneration():
 		return false, fmt.Errorf("%w: it has generation %d instead of %d", ErrOwnerStale, owner.GetGeneration(), live.GetGeneration())
 	}
-	return live != owner, nil
+	return live != owner, nil // Refresh returns its argument if no informer has it
 }
 
 // create calls send, which creates a child. If a child that this Set has recently created for owner has been deleted,
@@ -122,14 +118,15 @@ const rememberedOwners = 1000
 
 // creations has the children that were created for an owner since it was last confirmed, for the latest owners.
 type creations struct {
-	mu      sync.Mutex
+	mu      sync.Mutex // makes add atomic; byOwner has a lock of its own
 	byOwner *lru.Cache // from types.UID to []cache.ObjectName
 }
 
 func (c *creations) list(owner types.UID) []cache.ObjectName {
-	value, _ := c.byOwner.Get(owner)
-	children, _ := value.([]cache.ObjectName)
-	return children
+	if children, found := c.byOwner.Get(owner); found {
+		return children.([]cache.ObjectName)
+	}
+	return nil
 }
 
 func (c *creations) add(owner types.UID, child cache.ObjectName) {

@@ -1,13 +1,16 @@
 package child
 
 import (
+	"encoding/base64"
 	"fmt"
 	"maps"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 // Unstructured is a configuration of any kind for Apply. Decode YAML or JSON into it, or convert an object:
@@ -59,13 +62,30 @@ func keepKeysWithoutValue(content map[string]any) {
 	}
 }
 
+// moveStringData moves the stringData of a Secret to its data. The API server would do that too, but without recording
+// a field manager, so the keys would never be reverted or removed.
+func moveStringData(content map[string]any) {
+	values, found := content["stringData"].(map[string]any)
+	if !found {
+		return
+	}
+	for key, value := range values {
+		encoded := base64.StdEncoding.EncodeToString(fmt.Append(nil, value))
+		_ = unstructured.SetNestedField(content, encoded, "data", key) // fails only if data is no map, which the API server reports
+	}
+	delete(content, "stringData")
+}
+
 // dropUnset removes the fields that are null, at any depth. An apply would take such a field away from other writers.
 // It also removes the empty protocol of a port. That is a list key with a default, so the next apply would add the port again.
 func dropUnset(value any) {
 	switch value := value.(type) {
 	case map[string]any:
+		if value["protocol"] == "" && (value["port"] != nil || value["containerPort"] != nil) {
+			delete(value, "protocol")
+		}
 		for name, field := range value {
-			if field == nil || name == "protocol" && field == "" && (value["port"] != nil || value["containerPort"] != nil) {
+			if field == nil {
 				delete(value, name)
 			}
 			dropUnset(field)
@@ -86,4 +106,16 @@ func isEmpty(value any) bool {
 	default:
 		return value == ""
 	}
+}
+
+// contentOf returns the fields of an object as maps and slices. The result may share memory with o.
+func contentOf(o informer.Object) map[string]any {
+	content, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o) // cannot fail: it was decoded from a response
+	return content
+}
+
+// lookUp returns the value at path. A path that leads through anything but maps is not found.
+func lookUp(content map[string]any, path []string) (value any, found bool) {
+	value, found, err := unstructured.NestedFieldNoCopy(content, path...)
+	return value, found && err == nil
 }
