@@ -165,6 +165,11 @@ func TestRevertIsAnEvent(t *testing.T) {
 		"the hash is not named": {
 			cached: changed(upToDate, managedBy(afterUndo, undo)), want: `.data.a, changed by field manager "intruder"`,
 		},
+		"a shard label that was set by hand": {
+			cached: changed(upToDate, inShard("by-hand"),
+				managedBy(ours(settingsFields), theirs(`{f:metadata: {f:labels: {f:`+informer.ShardLabel+`: {}}}}`))),
+			want: `.metadata.labels.` + informer.ShardLabel + `, changed by field manager "intruder"`,
+		},
 		"a new configuration":              {cached: newChild(t, otherSettings, managedBy(ours(settingsFields)))},
 		"a move to another shard":          {cached: upToDate, shard: "b"},
 		"an object that is handed over":    {cached: changed(upToDate, managedBy(theirs(settingsFields)))},
@@ -178,9 +183,14 @@ func TestRevertIsAnEvent(t *testing.T) {
 				t.Fatal(err)
 			}
 			close(f.events.Events)
-			got, prefix := <-f.events.Events, `Warning Reverted configmaps "x": reverted `+test.want+". "
-			if (got == "") != (test.want == "") || got != "" && !strings.HasPrefix(got, prefix) {
-				t.Errorf("got the Event %q, want %q", got, test.want)
+
+			var want string
+			if test.want != "" {
+				want = `Warning Reverted configmaps "x": reverted ` + test.want +
+					". Change the ServiceAccount instead. Fields that were added are still there."
+			}
+			if got := <-f.events.Events; got != want {
+				t.Errorf("got the Event %q, want %q", got, want)
 			}
 		})
 	}

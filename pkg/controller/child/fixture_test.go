@@ -122,7 +122,7 @@ func theirs(fields string) metav1.ManagedFieldsEntry {
 }
 
 func newEntry(manager string, operation metav1.ManagedFieldsOperationType, fields map[string]any) metav1.ManagedFieldsEntry {
-	data, _ := (&unstructured.Unstructured{Object: fields}).MarshalJSON() // it was decoded from JSON
+	data, _ := (&unstructured.Unstructured{Object: fields}).MarshalJSON() // cannot fail: it was decoded from JSON
 	return metav1.ManagedFieldsEntry{
 		Manager:   manager,
 		Operation: operation,

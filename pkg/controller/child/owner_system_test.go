@@ -12,38 +12,53 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/transport"
 
 	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// The owner's watch delivers nothing.
+// newSecretSet returns a Set whose Factory has running informers for the children and for the owners. wrap may be nil.
+func newSecretSet(f *fixture, wrap transport.WrapperFunc) *child.Set[*corev1.Secret] {
+	f.t.Helper()
+	config := plane.ForTest(f.t).Config()
+	config.Wrap(wrap)
+	factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: []string{f.owner.Namespace}})
+	scope := factory.NewScope(f.t.Context())
+	informer.Namespaced[*corev1.ServiceAccount](scope, corev1.SchemeGroupVersion.WithResource("serviceaccounts"), informer.Options{})
+	cached := informer.Namespaced[*corev1.Secret](scope, secrets, informer.Options{})
+	set := child.NewSet(ownerKind, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
+	startInformers(f.t, factory)
+	return set
+}
+
+func isForOwners(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/serviceaccounts") }
+
+// silenceOwnerWatch makes the watch of the owners deliver nothing.
+func silenceOwnerWatch(next http.RoundTripper) http.RoundTripper {
+	return roundTripper(func(r *http.Request) (*http.Response, error) {
+		if isForOwners(r) && r.URL.Query().Has("watch") {
+			<-r.Context().Done()
+		}
+		return next.RoundTrip(r)
+	})
+}
+
 func TestOwnerIsConfirmedBeforeAChildIsCreatedAgain(t *testing.T) {
 	for _, method := range []string{"Apply", "Create"} {
 		t.Run(method, func(t *testing.T) {
 			f, ctx := newFixture(t, secrets), t.Context()
 			namespace := f.owner.Namespace
 			var confirmations atomic.Int32
-			config := plane.ForTest(t).Config()
-			config.Wrap(func(next http.RoundTripper) http.RoundTripper {
+			set := newSecretSet(f, func(next http.RoundTripper) http.RoundTripper {
 				return roundTripper(func(r *http.Request) (*http.Response, error) {
-					switch query := r.URL.Query(); {
-					case !strings.HasSuffix(r.URL.Path, "/serviceaccounts"):
-					case query.Has("watch"):
-						<-r.Context().Done()
-					case query.Has("fieldSelector"):
+					if isForOwners(r) && !r.URL.Query().Has("watch") && r.URL.Query().Has("fieldSelector") {
 						confirmations.Add(1)
 					}
-					return next.RoundTrip(r)
+					return silenceOwnerWatch(next).RoundTrip(r)
 				})
 			})
-			factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: []string{namespace}})
-			owners := corev1.SchemeGroupVersion.WithResource("serviceaccounts")
-			informer.Namespaced[*corev1.ServiceAccount](factory.NewScope(t.Context()), owners, informer.Options{})
-			cached := informer.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secrets, informer.Options{})
-			set := child.NewSet(ownerKind, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
-			startInformers(t, factory)
 
 			create := func(name string) (*corev1.Secret, error) {
 				if method == "Apply" {
@@ -97,12 +112,7 @@ func TestOwnerIsConfirmedBeforeAChildIsCreatedAgain(t *testing.T) {
 // After a restore of etcd, a reconcile may still apply the owner from before it.
 func TestChildOfALostGenerationDoesNotBlockItsOwner(t *testing.T) {
 	f, ctx := newFixture(t, secrets), t.Context()
-	factory := informer.NewFactory(plane.ForTest(t).Config(), informer.FactoryOptions{Namespaces: []string{f.owner.Namespace}})
-	informer.Namespaced[*corev1.ServiceAccount](factory.NewScope(t.Context()),
-		corev1.SchemeGroupVersion.WithResource("serviceaccounts"), informer.Options{})
-	cached := informer.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secrets, informer.Options{})
-	set := child.NewSet(ownerKind, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
-	startInformers(t, factory)
+	set := newSecretSet(f, nil)
 
 	lost := f.owner.DeepCopy()
 	lost.Generation = 5
@@ -118,7 +128,7 @@ func TestChildOfALostGenerationDoesNotBlockItsOwner(t *testing.T) {
 	}
 }
 
-// The garbage collector would delete the orphan. The owner's watch delivers nothing.
+// The garbage collector would delete the orphan.
 func TestOwnerThatIsGoneAdoptsNothing(t *testing.T) {
 	f, ctx := newFixture(t, secrets), t.Context()
 	f.mustApply(`{apiVersion: v1, kind: Secret}`)
@@ -129,21 +139,7 @@ func TestOwnerThatIsGoneAdoptsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	config := plane.ForTest(t).Config()
-	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return roundTripper(func(r *http.Request) (*http.Response, error) {
-			if strings.HasSuffix(r.URL.Path, "/serviceaccounts") && r.URL.Query().Has("watch") {
-				<-r.Context().Done()
-			}
-			return next.RoundTrip(r)
-		})
-	})
-	factory := informer.NewFactory(config, informer.FactoryOptions{Namespaces: []string{next.Namespace}})
-	owners := corev1.SchemeGroupVersion.WithResource("serviceaccounts")
-	informer.Namespaced[*corev1.ServiceAccount](factory.NewScope(ctx), owners, informer.Options{})
-	cached := informer.Namespaced[*corev1.Secret](factory.NewScope(ctx), secrets, informer.Options{})
-	set := child.NewSet(ownerKind, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
-	startInformers(t, factory)
+	set := newSecretSet(f, silenceOwnerWatch)
 
 	if err := accounts.Delete(ctx, next.Name, metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)

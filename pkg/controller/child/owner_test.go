@@ -129,8 +129,11 @@ func TestAdoptionWithinOneSecond(t *testing.T) {
 			_, err := set.Apply(t.Context(), newOwner(), parse(t, settings))
 
 			server.expectScriptDone(t)
-			if test.wantAdopted && err != nil || !test.wantAdopted && !apierrors.IsAlreadyExists(err) {
-				t.Errorf("got error %v, want an adoption: %t", err, test.wantAdopted)
+			if test.wantAdopted && err != nil {
+				t.Errorf("got error %v, want none", err)
+			}
+			if !test.wantAdopted && !apierrors.IsAlreadyExists(err) {
+				t.Errorf("got error %v, want AlreadyExists", err)
 			}
 		})
 	}
