@@ -3,6 +3,7 @@ package status_test
 import (
 	"context"
 	"fmt"
+	"log"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/record"
@@ -22,7 +23,7 @@ func Example() {
 	changed.Status.ObservedGeneration = app.Generation
 	status.Set(&changed.Status.Conditions, app.Generation, status.Degraded("Paused", "the rollout is paused"), status.State{})
 	if err := status.Update(context.Background(), client, events, app, changed); err != nil {
-		panic(err)
+		log.Fatal(err)
 	}
 
 	for _, c := range changed.Status.Conditions {

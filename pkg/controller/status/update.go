@@ -35,20 +35,30 @@ func Update[T informer.Type](ctx context.Context, client typedClient[T], events 
 	if _, err := client.UpdateStatus(ctx, changed, metav1.UpdateOptions{}); err != nil {
 		return err
 	}
-	before := meta.FindStatusCondition(Conditions(o), ready)
-	after := meta.FindStatusCondition(Conditions(changed), ready)
-	switch {
-	case after == nil, before != nil && before.Status == after.Status && before.Reason == after.Reason:
-	case after.Status == metav1.ConditionTrue:
-		events.Event(o, corev1.EventTypeNormal, after.Reason, Sanitize(after.Message))
-	case !meta.IsStatusConditionTrue(Conditions(changed), progressing):
-		events.Event(o, corev1.EventTypeWarning, after.Reason, Sanitize(after.Message))
-	}
+	recordTransition(events, o, changed)
 	return nil
 }
 
+// recordTransition records an Event if the status or the reason of the Ready condition has changed.
+func recordTransition(events record.EventRecorder, o, changed informer.Object) {
+	conditions := Conditions(changed)
+	before, after := meta.FindStatusCondition(Conditions(o), ready), meta.FindStatusCondition(conditions, ready)
+	if after == nil {
+		return
+	}
+	if before != nil && before.Status == after.Status && before.Reason == after.Reason {
+		return
+	}
+	switch {
+	case after.Status == metav1.ConditionTrue:
+		events.Event(o, corev1.EventTypeNormal, after.Reason, Sanitize(after.Message))
+	case !meta.IsStatusConditionTrue(conditions, progressing):
+		events.Event(o, corev1.EventTypeWarning, after.Reason, Sanitize(after.Message))
+	}
+}
+
 // ReportUndecodable marks an object that fails to decode as Degraded and records an Event, both with the command that
-// fixes it. resource is its informer or its GroupResource. The result is never nil and is for Reconcile to return: o
+// fixes it. resource is its informer or its GroupResource. It always returns an error, which Reconcile should return: o
 // itself, or the error of the status patch.
 func ReportUndecodable[T informer.Type](ctx context.Context, resource fmt.Stringer, client typedClient[T],
 	events record.EventRecorder, o *informer.UndecodableError) error {
@@ -57,7 +67,7 @@ func ReportUndecodable[T informer.Type](ctx context.Context, resource fmt.String
 	conditions := slices.Clone(o.Conditions)
 	Set(&conditions, o.Generation, state, Waiting(state.reason, "")) // its dependencies cannot be read either
 	if equality.Semantic.DeepEqual(conditions, o.Conditions) {
-		return o
+		return o // it has been reported already
 	}
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"resourceVersion": o.ResourceVersion}, // so that no newer condition is lost
