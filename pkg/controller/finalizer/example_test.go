@@ -3,6 +3,7 @@ package finalizer_test
 import (
 	"context"
 	"fmt"
+	"log"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -18,13 +19,21 @@ func Example() {
 
 	// Add the finalizer before you create what it protects.
 	node, err := finalizer.Add(ctx, nodes, node, "example.com/dns")
-	fmt.Println(node.Finalizers, err)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(node.Finalizers)
 
 	// Remove it once the object has a deletionTimestamp and you have cleaned up.
-	err = finalizer.Remove(ctx, nodes, node, "example.com/dns")
-	node, _ = nodes.Get(ctx, "worker", metav1.GetOptions{})
-	fmt.Println(node.Finalizers, err)
+	if err := finalizer.Remove(ctx, nodes, node, "example.com/dns"); err != nil {
+		log.Fatal(err)
+	}
+	node, err = nodes.Get(ctx, "worker", metav1.GetOptions{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(node.Finalizers)
 	// Output:
-	// [example.com/other example.com/dns] <nil>
-	// [example.com/other] <nil>
+	// [example.com/other example.com/dns]
+	// [example.com/other]
 }
