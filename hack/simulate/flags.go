@@ -8,11 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
 
@@ -38,10 +35,6 @@ Meanwhile users edit objects in the namespaces of the first group. client-go's q
 and its default rate limiter. A million reconciles take up to half a minute to simulate.
 `
 
-// settingFlags are the manager's own, so that what works in a simulation can be copied to a Deployment.
-var settingFlags = []string{"workers", "reconcile-timeout", "retry-base-delay", "retry-max-delay",
-	"queue-share-high", "queue-share-normal", "queue-share-low"}
-
 // These limits keep a mistyped value from using up the memory.
 const (
 	maxKeys     = 1_000_000
@@ -50,6 +43,7 @@ const (
 	minTakes    = time.Millisecond
 )
 
+// config is the parsed command line.
 type config struct {
 	groups       []group
 	settings     *manager.Options
@@ -58,19 +52,6 @@ type config struct {
 	editTakes    time.Duration
 	seed         uint64
 	plotFile     string
-}
-
-// group describes keys that behave alike. usage explains the fields.
-type group struct {
-	flag string // from which it was parsed
-
-	count, namespaces int
-	namespace         string
-	priority          controller.Priority
-	takes, every      time.Duration
-
-	failing                          bool
-	outage, failureTakes, retryAfter time.Duration
 }
 
 // parseFlags returns flag.ErrHelp after it has written the usage to out.
@@ -88,14 +69,9 @@ func parseFlags(args []string, out io.Writer) (*config, error) {
 	flags.Uint64Var(&c.seed, "seed", 1, "for the order of the keys and the times of the edits; the jitter of retries varies all the same")
 	flags.StringVar(&c.plotFile, "plot", "", "also draw the results into this .png or .svg `file`")
 
-	managerFlags := new(flag.FlagSet)
-	c.settings = manager.NewOptions("simulate", managerFlags)
-	for _, name := range settingFlags {
-		f := managerFlags.Lookup(name)
-		flags.Var(f.Value, name, f.Usage+"; also a flag of the manager")
-	}
+	c.settings = addSettingFlags(flags)
 
-	flags.SetOutput(io.Discard) // or else the usage would bury an error
+	flags.SetOutput(io.Discard) // Parse would print the long usage after each error
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		fmt.Fprint(out, usage+"\n")
@@ -116,6 +92,19 @@ func parseFlags(args []string, out io.Writer) (*config, error) {
 		c.groups = append(c.groups, g)
 	}
 	return c, c.validate()
+}
+
+// addSettingFlags adds the manager's own flags for the queue, so that what works in a simulation can be copied to a Deployment.
+func addSettingFlags(flags *flag.FlagSet) *manager.Options {
+	managerFlags := new(flag.FlagSet)
+	settings := manager.NewOptions("simulate", managerFlags)
+	for _, name := range []string{
+		"workers", "reconcile-timeout", "retry-base-delay", "retry-max-delay", "queue-share-high", "queue-share-normal", "queue-share-low",
+	} {
+		f := managerFlags.Lookup(name)
+		flags.Var(f.Value, name, f.Usage+"; also a flag of the manager")
+	}
+	return settings
 }
 
 func (c *config) validate() error {
@@ -156,86 +145,4 @@ func (c *config) keyCount() (count int) {
 		count += g.count
 	}
 	return count
-}
-
-func parseGroup(value string) (group, error) {
-	g := group{flag: value, takes: 5 * time.Millisecond, namespace: "default", namespaces: 1}
-	for field := range strings.SplitSeq(value, ",") {
-		if err := g.set(field); err != nil {
-			return g, fmt.Errorf("%q: %w", field, err)
-		}
-	}
-	switch fails := g.failing || g.outage > 0; {
-	case g.count == 0:
-		return g, errors.New("want count=N")
-	case g.outage > 0 && g.outage < time.Second:
-		return g, errors.New("want an outage of at least 1s")
-	case g.failing && g.outage > 0:
-		return g, errors.New("want either failing, which never ends, or outage")
-	case g.failing && g.every > 0:
-		return g, errors.New("every applies only after a success: remove it, or replace failing by outage")
-	case !fails && (g.failureTakes > 0 || g.retryAfter > 0):
-		return g, errors.New("failure-takes and retry-after apply only to failures: add failing or outage")
-	}
-	if g.failureTakes == 0 {
-		g.failureTakes = g.takes
-	}
-	return g, nil
-}
-
-// set parses one field of --keys.
-func (g *group) set(field string) (err error) {
-	switch name, value, hasValue := strings.Cut(field, "="); name {
-	case "count":
-		g.count, err = parseCount(value)
-	case "takes":
-		g.takes, err = parseDuration(value)
-	case "namespace":
-		g.namespace = value
-	case "namespaces":
-		g.namespaces, err = parseCount(value)
-	case "priority":
-		g.priority, err = parsePriority(value)
-	case "every":
-		g.every, err = parseDuration(value)
-	case "failing":
-		if hasValue {
-			return errors.New("want failing without a value")
-		}
-		g.failing = true
-	case "outage":
-		g.outage, err = parseDuration(value)
-	case "failure-takes":
-		g.failureTakes, err = parseDuration(value)
-	case "retry-after":
-		g.retryAfter, err = parseDuration(value)
-	default:
-		return errors.New("want one of count, takes, namespace, namespaces, priority, every, failing, outage, failure-takes, retry-after")
-	}
-	return err
-}
-
-func parseCount(value string) (int, error) {
-	n, err := strconv.Atoi(value)
-	if err != nil || n < 1 || n > maxKeys {
-		return 0, fmt.Errorf("want a number from 1 to %d", maxKeys)
-	}
-	return n, nil
-}
-
-func parseDuration(value string) (time.Duration, error) {
-	d, err := time.ParseDuration(value)
-	if err != nil || d < minTakes {
-		return 0, fmt.Errorf("want a duration of at least %s, with a unit, such as 30s", minTakes)
-	}
-	return d, nil
-}
-
-func parsePriority(value string) (controller.Priority, error) {
-	for _, p := range []controller.Priority{controller.Low, controller.Normal, controller.High} {
-		if strings.EqualFold(value, p.String()) {
-			return p, nil
-		}
-	}
-	return 0, errors.New("want low, normal or high")
 }

@@ -2,7 +2,13 @@
 // real ones, on a fake clock, so half an hour takes seconds. docs/queue.md has examples, and "make simulate ARGS=-h"
 // lists the flags.
 //
-// flags.go reads the workload and the settings, simulation.go runs them, and report.go and plot.go show the results.
+// flags.go and group.go read the settings and the workload, simulation.go runs it on each queue of queues.go, and
+// report.go and plot.go show the results.
+//
+// # Limits
+//
+// A reconcile only holds its worker for some time. There is no CPU and no API server, so it does not get slower when
+// there are more workers. The jitter of retries cannot be seeded, so results vary a little between runs.
 package main
 
 import (
@@ -25,18 +31,24 @@ func main() {
 		os.Exit(2)
 	}
 
-	// Only testing/synctest can fake the clock of code that calls time.Now, as both queues do, and it needs a test.
-	os.Args = os.Args[:1] // which testing.Main would parse again
-	test := testing.InternalTest{Name: "simulate", F: func(t *testing.T) {
+	// Only testing/synctest can fake the clock of code that calls time.Now, as both queues do, and it needs a testing.T.
+	runAsTest(func(t *testing.T) {
 		if err := run(t, c, os.Stdout); err != nil {
 			fmt.Fprintln(os.Stderr, "error:", err)
 			os.Exit(1)
 		}
-		os.Exit(0) // before testing.Main prints PASS
-	}}
-	testing.Main(func(_, _ string) (bool, error) { return true, nil }, []testing.InternalTest{test}, nil, nil)
+		os.Exit(0) // before the package testing prints PASS
+	})
 }
 
+// runAsTest runs f as "go test" would, and exits.
+func runAsTest(f func(*testing.T)) {
+	os.Args = os.Args[:1] // testing.Main would reject our flags
+	matchAll := func(_, _ string) (bool, error) { return true, nil }
+	testing.Main(matchAll, []testing.InternalTest{{Name: "simulate", F: f}}, nil, nil)
+}
+
+// run simulates the workload, writes the report to out, and saves the plot if one was asked for.
 func run(t *testing.T, c *config, out io.Writer) error {
 	peer, ours := compare(t, c)
 	if _, err := io.WriteString(out, report(c, peer, ours)); err != nil {

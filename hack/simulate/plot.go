@@ -22,7 +22,7 @@ const maxPoints = 360
 
 // savePlot draws panels above each other, with a line for each queue.
 func savePlot(c *config, peer, ours *result) error {
-	plot.DefaultFont.Variant = "Sans"
+	plot.DefaultFont.Variant = "Sans" // plot.New reads its font only from this variable
 	panels := [][]*plot.Plot{
 		{panel(c, "keys that have not converged", notConverged(c, peer), notConverged(c, ours))},
 		{panel(c, "reconciles per second", reconcileRate(c, peer), reconcileRate(c, ours))},
@@ -31,7 +31,9 @@ func savePlot(c *config, peer, ours *result) error {
 		panels = append(panels, []*plot.Plot{panel(c, "latency of an edit, in seconds", editLatency(peer), editLatency(ours))})
 	}
 
-	canvas, err := draw.NewFormattedCanvas(9*vg.Inch, vg.Length(len(panels))*2.4*vg.Inch, strings.TrimPrefix(filepath.Ext(c.plotFile), "."))
+	width, height := 9*vg.Inch, vg.Length(len(panels))*2.4*vg.Inch
+	format := strings.TrimPrefix(filepath.Ext(c.plotFile), ".")
+	canvas, err := draw.NewFormattedCanvas(width, height, format)
 	if err != nil {
 		return err
 	}
@@ -96,7 +98,7 @@ func step(c *config) time.Duration {
 	return max((c.duration / maxPoints).Truncate(time.Second), time.Second)
 }
 
-// notConverged leaves out the groups that never stop failing.
+// notConverged returns how many keys have not succeeded yet, over time. It leaves out the groups that never stop failing.
 func notConverged(c *config, r *result) (points plotter.XYs) {
 	for at := time.Duration(0); at <= c.duration; at += step(c) {
 		left := 0

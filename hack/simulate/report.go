@@ -98,7 +98,7 @@ func sum(numbers []int) (total int) {
 	return total
 }
 
-// round leaves two or three digits that matter.
+// round formats a duration without the digits that do not matter.
 func round(d time.Duration) string {
 	switch {
 	case d < time.Second:

@@ -15,7 +15,7 @@ import (
 
 var errDependencyDown = errors.New("the dependency is down")
 
-// result is what one queue has made of the workload. All times count from the start.
+// result is how one queue has done with the workload. All times count from the start.
 type result struct {
 	groups []groupResult
 	edits  []editResult
@@ -25,12 +25,12 @@ type groupResult struct {
 	converged       []time.Duration // when each key first succeeded, in ascending order
 	reconciles      []int           // how many began in each second
 	workerTime      time.Duration
-	longestInterval time.Duration // for which a key has gone without a reconcile, after its first one began
+	longestInterval time.Duration // between the starts of two reconciles of a key, or from its last one to the end
 }
 
 type editResult struct {
 	at, latency time.Duration
-	done        bool // or else latency is the time until the end
+	done        bool // if false, latency is the time until the simulation ended
 }
 
 // object is the state of one key of a group.
@@ -53,7 +53,7 @@ type simulation struct {
 	result result
 }
 
-// simulate must be called in a synctest bubble.
+// simulate runs the workload on one queue. It must be called in a synctest bubble.
 func simulate(c *config, runQueue queueRunner) *result {
 	ctx, cancel := context.WithTimeout(context.Background(), c.duration)
 	defer cancel()
@@ -88,7 +88,8 @@ func (s *simulation) enqueueObjects(random *rand.Rand, add addFunc) {
 	}
 }
 
-// namespaceOf returns the namespace of the nth key. The first one is the same for any number of namespaces.
+// namespaceOf returns the namespace of the nth key. Groups with the same namespace field share their namespaces, even if
+// they are spread over different numbers of them.
 func (g group) namespaceOf(n int) string { return fmt.Sprint(g.namespace, "-", n%g.namespaces) }
 
 func (s *simulation) scheduleEdits(random *rand.Rand, add addFunc) {
