@@ -1,10 +1,14 @@
 package child
 
 import (
+	"bytes"
 	"fmt"
+	"strconv"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/lru"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -35,13 +39,49 @@ func trimManagedFields(o metav1.Object) (kept []metav1.ManagedFieldsEntry) {
 	}
 	for _, entry := range o.GetManagedFields() {
 		if entry.Subresource != "status" {
-			const uidKey = `k:{\"uid\":\"`
-			fields := strings.Replace(entry.FieldsV1.GetRawString(), uidKey+string(controller.UID), uidKey, 1)
-			entry.Time, entry.FieldsV1 = nil, metav1.NewFieldsV1(fields)
+			entry.Time, entry.FieldsV1 = nil, withoutOwnerUID(entry.FieldsV1, controller.UID)
 			kept = append(kept, entry)
 		}
 	}
 	return kept
+}
+
+// withoutOwnerUID returns fields with an empty UID in the key of one owner reference, or unchanged if there is no such key.
+// The key itself stays, or the list would look atomic, and Apply would miss the loss of a configured owner reference.
+//
+// It reads only as far as that key. Parsing and encoding all fields would make TrimMetadata five times as slow.
+func withoutOwnerUID(fields *metav1.FieldsV1, uid types.UID) *metav1.FieldsV1 {
+	data := fields.GetRawBytes()
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(data))
+	var start, end int64
+	for _, key := range []string{"f:metadata", "f:ownerReferences", `k:{"uid":"` + string(uid) + `"}`} {
+		var found bool
+		if start, end, found = findKey(decoder, key); !found {
+			return fields
+		}
+	}
+	return metav1.NewFieldsV1(string(data[:start]) + strconv.Quote(`k:{"uid":""}`) + string(data[end:]))
+}
+
+// findKey reads the JSON object that is next in decoder up to key, and returns the offsets of that key with its quotes.
+// The value of the key is then next. In invalid JSON, nothing is found.
+func findKey(decoder *jsontext.Decoder, key string) (start, end int64, found bool) {
+	if token, err := decoder.ReadToken(); err != nil || token.Kind() != '{' {
+		return 0, 0, false
+	}
+	for decoder.PeekKind() == '"' {
+		quoted, err := decoder.ReadValue()
+		if err != nil {
+			break
+		}
+		if name, err := jsontext.AppendUnquote(nil, quoted); err == nil && string(name) == key {
+			return decoder.InputOffset() - int64(len(quoted)), decoder.InputOffset(), true
+		}
+		if err := decoder.SkipValue(); err != nil {
+			break
+		}
+	}
+	return 0, 0, false
 }
 
 // interned does for managedFields what the package unique does for comparable values. Like the table of that package it

@@ -63,3 +63,20 @@ func TestTrimmedChildrenOfDifferentOwnersShareTheirManagedFields(t *testing.T) {
 		t.Errorf("got managedFields at %p and at %p, want one slice", a.ManagedFields, b.ManagedFields)
 	}
 }
+
+// Apply compares the owner references of a configuration with managedFields, like any other list.
+func TestTrimMetadataChangesOnlyTheKeyOfTheController(t *testing.T) {
+	fields := func(controllerUID string) metav1.ManagedFieldsEntry {
+		return theirs(`{
+			f:members: {'k:{"uid":"a"}': {}},
+			f:metadata: {f:labels: {f:a: {}}, f:ownerReferences: {.: {}, 'k:{"uid":"` + controllerUID + `"}': {}, 'k:{"uid":"ab"}': {}}}}`)
+	}
+	service := untrimmedService("a")
+	service.ManagedFields = []metav1.ManagedFieldsEntry{fields("a")}
+
+	child.TrimMetadata(service)
+
+	if diff := cmp.Diff(fields("").FieldsV1, service.ManagedFields[0].FieldsV1); diff != "" {
+		t.Errorf("fields (-want +got):\n%s", diff)
+	}
+}
