@@ -280,13 +280,12 @@ func (test reconcileCase) run(t *testing.T) {
 	defer queue.ShutDown()
 	scope := informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}).NewScope(t.Context())
 	c := New(gatewayClient, client, scope, queue, &record.FakeRecorder{}, Options{})
-	services := scope.InformersFor(corev1.SchemeGroupVersion.WithResource("services"))[0]
 	err := errors.Join(
 		c.routes.GetIndexer().Add(route),
 		c.gateways.GetIndexer().Add(test.cachedGateway()),
 		c.classes.GetIndexer().Add(test.cachedClass()),
-		services.GetIndexer().Add(cachedService(t, "shop", corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 443}, {Port: 8080}}})),
-		services.GetIndexer().Add(cachedService(t, "external", corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName})))
+		c.services.GetIndexer().Add(cachedService("shop", corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 443}, {Port: 8080}}})),
+		c.services.GetIndexer().Add(cachedService("external", corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName})))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -372,14 +371,10 @@ func (test reconcileCase) cachedClass() *gatewayv1.GatewayClass {
 	return class
 }
 
-func cachedService(t *testing.T, name string, spec corev1.ServiceSpec) any {
-	t.Helper()
+func cachedService(name string, spec corev1.ServiceSpec) *corev1.Service {
 	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name}, Spec: spec}
-	ports, err := toServicePorts(service)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return ports
+	trimService(service)
+	return service
 }
 
 const controllerName = "example.com/gateway"
@@ -458,5 +453,24 @@ func TestGatewayUpdateEnqueuesOnlyIfAConditionChanges(t *testing.T) {
 				t.Errorf("got enqueued %t, want %t", enqueued, test.wantEnqueued)
 			}
 		})
+	}
+}
+
+func TestServiceWithManyPortsIsCachedSmall(t *testing.T) {
+	const ports, maxBytesPerPort = 50_000, 7
+	var spec corev1.ServiceSpec
+	for n := range int32(ports) {
+		spec.Ports = append(spec.Ports, corev1.ServicePort{Name: fmt.Sprint("port-", n), Port: n + 1})
+	}
+
+	service := cachedService("shop", spec)
+
+	if got := service.Size(); got > ports*maxBytesPerPort {
+		t.Errorf("got %d bytes of protobuf, want at most %d", got, ports*maxBytesPerPort)
+	}
+	for port, want := range map[int32]bool{1: true, ports: true, ports + 1: false} {
+		if got := hasPort(service, port); got != want {
+			t.Errorf("port %d: got %t, want %t", port, got, want)
+		}
 	}
 }

@@ -3,12 +3,12 @@ package applicationroute
 import (
 	"reflect"
 	"slices"
+	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/listers"
 	"k8s.io/client-go/tools/cache"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -51,13 +51,9 @@ func (c *Controller) setUpInformers(scope *informer.Scope, queue *controller.Que
 		informer.Options{Optional: true, Transform: trimMetadata})
 	c.classes.AddEventHandler(queue.Enqueue(c.allRoutes))
 
-	services := informer.Namespaced[*corev1.Service](scope, core.WithResource("services"),
-		informer.Options{Transform: trimMetadata})
-	for _, i := range services.Informers() {
-		_ = i.SetTransform(toServicePorts) // fails only after the start
-	}
-	services.AddEventHandler(enqueueDependents)
-	c.services = listers.New[*servicePorts](services.GetIndexer(), corev1.Resource("services"))
+	c.services = informer.Namespaced[*corev1.Service](scope, core.WithResource("services"),
+		informer.Options{Transform: trimService})
+	c.services.AddEventHandler(enqueueDependents)
 
 	if c.options.TLSSecrets {
 		c.secrets = informer.Namespaced[*metav1.PartialObjectMetadata](scope, core.WithResource("secrets"),
@@ -141,24 +137,25 @@ func clearTimes(conditions []metav1.Condition) []metav1.Condition {
 	return conditions
 }
 
-// servicePorts is cached in place of a Service. Every Service is cached, and one can have tens of thousands of ports.
-// The informer still decodes a corev1.Service, because it would have to request any other type as JSON.
-type servicePorts struct {
-	metav1.PartialObjectMetadata
-	ports          []int32
-	isExternalName bool // its ports are optional, and mean nothing to Kubernetes
-}
+// portsAnnotation exists only on cached Services. It has their port numbers, separated by spaces.
+const portsAnnotation = "ports"
 
-func (s *servicePorts) DeepCopyObject() runtime.Object {
-	return &servicePorts{*s.PartialObjectMetadata.DeepCopy(), slices.Clone(s.ports), s.isExternalName}
-}
-
-func toServicePorts(o any) (any, error) {
+// trimService keeps the type of a Service and its port numbers. Every Service is cached, and one can have tens of thousands
+// of ports. A number takes at most 6 bytes in the annotation, and would take 88 as a ServicePort.
+func trimService(o informer.Object) {
 	service := o.(*corev1.Service)
-	kept := &servicePorts{PartialObjectMetadata: metav1.PartialObjectMetadata{ObjectMeta: service.ObjectMeta}}
-	kept.isExternalName = service.Spec.Type == corev1.ServiceTypeExternalName
-	for _, p := range service.Spec.Ports {
-		kept.ports = append(kept.ports, p.Port)
+	var ports []string
+	for _, port := range service.Spec.Ports {
+		ports = append(ports, strconv.Itoa(int(port.Port)))
 	}
-	return kept, nil
+	*service = corev1.Service{ObjectMeta: informer.Identity(service), Spec: corev1.ServiceSpec{Type: service.Spec.Type}}
+	service.Annotations = map[string]string{portsAnnotation: strings.Join(ports, " ")}
+}
+
+// hasPort reports whether a Service that trimService has trimmed has a port.
+func hasPort(service *corev1.Service, port int32) bool {
+	if service.Spec.Type == corev1.ServiceTypeExternalName { // its ports are optional, and mean nothing to Kubernetes
+		return true
+	}
+	return slices.Contains(strings.Fields(service.Annotations[portsAnnotation]), strconv.Itoa(int(port)))
 }
