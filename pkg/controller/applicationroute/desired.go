@@ -13,32 +13,40 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 )
 
-var labels = map[string]string{"app.kubernetes.io/managed-by": "steadwatch"}
+func commonLabels() map[string]string {
+	return map[string]string{"app.kubernetes.io/managed-by": "steadwatch"}
+}
 
 // desiredHTTPRoute returns all fields of the HTTPRoute that the controller manages. parentRefs and rules are atomic
 // lists, so a change to one of their defaulted fields is reverted too.
 func desiredHTTPRoute(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName) *gatewayv1ac.HTTPRouteApplyConfiguration {
-	parent := gatewayv1ac.ParentReference().WithKind("Gateway").
-		WithNamespace(gatewayv1.Namespace(gateway.Namespace)).WithName(gatewayv1.ObjectName(gateway.Name))
-	if route.Spec.TLSSecret != "" { // only its own listeners, so that nothing is served without TLS
-		parent.WithKind("ListenerSet").WithNamespace(gatewayv1.Namespace(route.Namespace)).
-			WithName(gatewayv1.ObjectName(route.Name))
-	} else if listener := sectionName(route); listener != "" {
-		parent.WithSectionName(listener)
-	}
 	rule := gatewayv1ac.HTTPRouteRule() // matches every path by default
 	for _, b := range route.Spec.Backends {
 		rule.WithBackendRefs(gatewayv1ac.HTTPBackendRef().
 			WithName(gatewayv1.ObjectName(b.Service)).WithPort(b.Port).WithWeight(ptr.Deref(b.Weight, 1)))
 	}
 	if t := route.Spec.Timeout; t != nil {
-		rule.WithTimeouts(gatewayv1ac.HTTPRouteTimeouts().WithRequest(duration(t.Duration)))
+		rule.WithTimeouts(gatewayv1ac.HTTPRouteTimeouts().WithRequest(formatDuration(t.Duration)))
 	}
-	spec := gatewayv1ac.HTTPRouteSpec().WithParentRefs(parent).WithRules(rule)
+	spec := gatewayv1ac.HTTPRouteSpec().WithParentRefs(desiredParent(route, gateway)).WithRules(rule)
 	for _, h := range route.Spec.Hostnames {
 		spec.WithHostnames(gatewayv1.Hostname(h))
 	}
-	return gatewayv1ac.HTTPRoute(route.Name, route.Namespace).WithLabels(labels).WithSpec(spec)
+	return gatewayv1ac.HTTPRoute(route.Name, route.Namespace).WithLabels(commonLabels()).WithSpec(spec)
+}
+
+// desiredParent returns what the HTTPRoute attaches to.
+func desiredParent(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName) *gatewayv1ac.ParentReferenceApplyConfiguration {
+	if route.Spec.TLSSecret != "" { // only its own listeners, so that nothing is served without TLS
+		return gatewayv1ac.ParentReference().WithKind("ListenerSet").
+			WithNamespace(gatewayv1.Namespace(route.Namespace)).WithName(gatewayv1.ObjectName(route.Name))
+	}
+	parent := gatewayv1ac.ParentReference().WithKind("Gateway").
+		WithNamespace(gatewayv1.Namespace(gateway.Namespace)).WithName(gatewayv1.ObjectName(gateway.Name))
+	if listener := sectionName(route); listener != "" {
+		parent.WithSectionName(listener)
+	}
+	return parent
 }
 
 // sectionName returns the listener that a route names, or "".
@@ -52,8 +60,11 @@ func stayOnGateway(desired *gatewayv1ac.HTTPRouteApplyConfiguration, current *ga
 	served := slices.DeleteFunc(slices.Clone(desired.Spec.Hostnames), func(h gatewayv1.Hostname) bool {
 		return !slices.Contains(current.Spec.Hostnames, h)
 	})
+	if len(served) == 0 { // there is nothing to keep, and an HTTPRoute without hostnames would serve all
+		return
+	}
 	for _, p := range current.Spec.ParentRefs {
-		if len(served) > 0 && ptr.Deref(p.Kind, "") == "Gateway" { // no hostnames would mean all
+		if ptr.Deref(p.Kind, "") == "Gateway" {
 			desired.Spec.Hostnames = served
 			desired.Spec.ParentRefs[0] = gatewayv1ac.ParentReferenceApplyConfiguration{
 				Kind: p.Kind, Namespace: p.Namespace, Name: &p.Name, SectionName: p.SectionName}
@@ -75,7 +86,7 @@ func desiredListenerSet(route *v1alpha1.ApplicationRoute, gateway cache.ObjectNa
 			WithTLS(gatewayv1ac.ListenerTLSConfig().WithMode(gatewayv1.TLSModeTerminate).WithCertificateRefs(certificate)).
 			WithAllowedRoutes(gatewayv1ac.AllowedRoutes().WithNamespaces(sameNamespace)))
 	}
-	return gatewayv1ac.ListenerSet(route.Name, route.Namespace).WithLabels(labels).WithSpec(spec)
+	return gatewayv1ac.ListenerSet(route.Name, route.Namespace).WithLabels(commonLabels()).WithSpec(spec)
 }
 
 // listenerName returns a different name for each hostname. A name must not contain a "*".
@@ -86,8 +97,8 @@ func listenerName(hostname string) gatewayv1.SectionName {
 	return gatewayv1.SectionName("exact." + hostname)
 }
 
-// duration writes 1.5s as 1s500ms, because the Gateway API has no fractions.
-func duration(d time.Duration) gatewayv1.Duration {
+// formatDuration writes 1.5s as 1s500ms, because the Gateway API has no fractions.
+func formatDuration(d time.Duration) gatewayv1.Duration {
 	if whole := d.Truncate(time.Second); whole > 0 && whole < d {
 		return gatewayv1.Duration(whole.String() + (d - whole).String())
 	}

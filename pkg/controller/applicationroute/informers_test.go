@@ -1,0 +1,61 @@
+package applicationroute
+
+import (
+	"fmt"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
+
+// Each route that attaches changes the status of its Gateway, which must not enqueue all the others.
+func TestGatewayUpdateEnqueuesOnlyIfAConditionChanges(t *testing.T) {
+	newGateway := func(attachedRoutes int32, listenerCondition string) *gatewayv1.Gateway {
+		listener := gatewayv1.ListenerStatus{AttachedRoutes: attachedRoutes, Conditions: conditions(listenerCondition)}
+		// Some gateways renew the time with every write.
+		listener.Conditions[0].LastTransitionTime = metav1.Unix(int64(attachedRoutes), 0)
+		gateway := &gatewayv1.Gateway{ObjectMeta: metav1.ObjectMeta{ResourceVersion: fmt.Sprint(attachedRoutes)}}
+		gateway.Status.Listeners = []gatewayv1.ListenerStatus{listener}
+		trimGateway(gateway)
+		return gateway
+	}
+	for name, test := range map[string]struct {
+		after        *gatewayv1.Gateway
+		wantEnqueued bool
+	}{
+		"a route has attached":  {after: newGateway(2, "Accepted=True"), wantEnqueued: false},
+		"a listener has failed": {after: newGateway(2, "Accepted=False"), wantEnqueued: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			enqueued := false
+			handler := gatewayHandler{cache.ResourceEventHandlerFuncs{UpdateFunc: func(_, _ any) { enqueued = true }}}
+
+			handler.OnUpdate(newGateway(1, "Accepted=True"), test.after)
+
+			if enqueued != test.wantEnqueued {
+				t.Errorf("got enqueued %t, want %t", enqueued, test.wantEnqueued)
+			}
+		})
+	}
+}
+
+func TestServiceWithManyPortsIsCachedSmall(t *testing.T) {
+	const ports, maxBytesPerPort = 50_000, 7
+	var spec corev1.ServiceSpec
+	for n := range int32(ports) {
+		spec.Ports = append(spec.Ports, corev1.ServicePort{Name: fmt.Sprint("port-", n), Port: n + 1})
+	}
+
+	service := cachedService("shop", spec)
+
+	if got := service.Size(); got > ports*maxBytesPerPort {
+		t.Errorf("got %d bytes of protobuf, want at most %d", got, ports*maxBytesPerPort)
+	}
+	for port, want := range map[int32]bool{1: true, ports: true, ports + 1: false} {
+		if got := hasPort(service, port); got != want {
+			t.Errorf("port %d: got %t, want %t", port, got, want)
+		}
+	}
+}
