@@ -3,6 +3,7 @@ package webapp
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -29,8 +30,12 @@ func commonLabels(name string) labels.Set {
 }
 
 // desiredDeployment returns the fields of the Deployment that a WebApp manages.
-func desiredDeployment(app *v1alpha1.WebApp, configHash string) *appsv1ac.DeploymentApplyConfiguration {
-	template := corev1ac.PodTemplateSpec().WithLabels(commonLabels(app.Name)).WithSpec(desiredPod(app.Spec))
+func desiredDeployment(app *v1alpha1.WebApp, configHash string) (*appsv1ac.DeploymentApplyConfiguration, error) {
+	pod, err := desiredPod(app.Spec)
+	if err != nil {
+		return nil, err
+	}
+	template := corev1ac.PodTemplateSpec().WithLabels(commonLabels(app.Name)).WithSpec(pod)
 	if t := app.Spec.Template; t != nil {
 		template.WithAnnotations(t.Annotations).WithLabels(t.Labels)
 	}
@@ -42,45 +47,59 @@ func desiredDeployment(app *v1alpha1.WebApp, configHash string) *appsv1ac.Deploy
 	spec.Replicas = app.Spec.Replicas
 	spec.MinReadySeconds = app.Spec.MinReadySeconds
 	spec.ProgressDeadlineSeconds = app.Spec.ProgressDeadlineSeconds
-	convert(app.Spec.Strategy, &spec.Strategy)
-	return appsv1ac.Deployment(app.Name, app.Namespace).WithLabels(commonLabels(app.Name)).WithSpec(spec)
+	if err := convert(app.Spec.Strategy, &spec.Strategy); err != nil {
+		return nil, fmt.Errorf("convert spec.strategy: %w", err)
+	}
+	return appsv1ac.Deployment(app.Name, app.Namespace).WithLabels(commonLabels(app.Name)).WithSpec(spec), nil
 }
 
-// desiredPod adds image, port, configRef and the default readiness probe to the first container of the template.
-func desiredPod(spec v1alpha1.WebAppSpec) *corev1ac.PodSpecApplyConfiguration {
+// desiredPod returns the pod of the template, with the shorthands and the default readiness probe in its first container.
+func desiredPod(spec v1alpha1.WebAppSpec) (*corev1ac.PodSpecApplyConfiguration, error) {
 	pod := corev1ac.PodSpec()
 	if spec.Template != nil {
-		convert(spec.Template.Spec, pod)
-	}
-	// The API server fills in each of these two fields from the other. Unless both are managed, neither can be removed.
-	pod.ServiceAccountName = cmp.Or(pod.ServiceAccountName, pod.DeprecatedServiceAccount)
-	pod.DeprecatedServiceAccount = pod.ServiceAccountName
-	for i, volume := range pod.Volumes {
-		// Likewise, a defaulted emptyDir would stay when the volume gets another source.
-		if volume.VolumeSourceApplyConfiguration == (corev1ac.VolumeSourceApplyConfiguration{}) {
-			pod.Volumes[i].WithEmptyDir(corev1ac.EmptyDirVolumeSource())
+		if err := convert(spec.Template.Spec, pod); err != nil {
+			return nil, fmt.Errorf("convert spec.template: %w", err)
 		}
 	}
-
+	setServerDefaults(pod)
 	if len(pod.Containers) == 0 {
 		pod.WithContainers(corev1ac.Container().WithName("app"))
 	}
 	first := &pod.Containers[0]
+	addShorthands(first, spec)
+	if port, found := probedPort(spec); found && !hasReadinessProbe(spec) {
+		first.WithReadinessProbe(corev1ac.Probe().WithTCPSocket(corev1ac.TCPSocketAction().WithPort(port)))
+	}
+	return pod, nil
+}
+
+// setServerDefaults sets fields that the API server would fill in. A later apply can remove only what an earlier one has set.
+func setServerDefaults(pod *corev1ac.PodSpecApplyConfiguration) {
+	// Each of these two is filled in from the other, so the one that stays would bring back the one that is removed.
+	pod.ServiceAccountName = cmp.Or(pod.ServiceAccountName, pod.DeprecatedServiceAccount)
+	pod.DeprecatedServiceAccount = pod.ServiceAccountName
+
+	// A volume without a source gets an emptyDir, which would stay when the volume gets another source.
+	for i, volume := range pod.Volumes {
+		if volume.VolumeSourceApplyConfiguration == (corev1ac.VolumeSourceApplyConfiguration{}) {
+			pod.Volumes[i].WithEmptyDir(corev1ac.EmptyDirVolumeSource())
+		}
+	}
+}
+
+// addShorthands adds spec.image, spec.port and spec.configRef to a container.
+func addShorthands(container *corev1ac.ContainerApplyConfiguration, spec v1alpha1.WebAppSpec) {
 	if spec.Image != "" {
-		first.WithImage(spec.Image)
+		container.WithImage(spec.Image)
 	}
 	if port, declared := mainPort(spec); needsMainPort(spec) && !declared {
-		first.WithPorts(corev1ac.ContainerPort().WithName(port.Name).WithContainerPort(port.ContainerPort).
+		container.WithPorts(corev1ac.ContainerPort().WithName(port.Name).WithContainerPort(port.ContainerPort).
 			WithProtocol(corev1.ProtocolTCP))
 	}
 	if spec.ConfigRef != "" {
 		source := corev1ac.EnvFromSource().WithConfigMapRef(corev1ac.ConfigMapEnvSource().WithName(spec.ConfigRef))
-		first.EnvFrom = slices.Insert(first.EnvFrom, 0, *source)
+		container.EnvFrom = slices.Insert(container.EnvFrom, 0, *source)
 	}
-	if port, found := probedPort(spec); found && !hasReadinessProbe(spec) {
-		first.WithReadinessProbe(corev1ac.Probe().WithTCPSocket(corev1ac.TCPSocketAction().WithPort(port)))
-	}
-	return pod
 }
 
 // image returns the image of the first container.
@@ -110,9 +129,11 @@ func hasReadinessProbe(spec v1alpha1.WebAppSpec) bool {
 }
 
 // desiredService returns the fields of the Service that a WebApp manages.
-func desiredService(app *v1alpha1.WebApp) *corev1ac.ServiceApplyConfiguration {
+func desiredService(app *v1alpha1.WebApp) (*corev1ac.ServiceApplyConfiguration, error) {
 	spec := corev1ac.ServiceSpec().WithSelector(selector(app.Name))
-	convert(servicePorts(app.Spec), &spec.Ports)
+	if err := convert(servicePorts(app.Spec), &spec.Ports); err != nil {
+		return nil, fmt.Errorf("convert spec.ports: %w", err)
+	}
 	service := corev1ac.Service(app.Name, app.Namespace).WithLabels(commonLabels(app.Name)).WithSpec(spec)
 	if s := app.Spec.Service; s != nil {
 		service.WithLabels(s.Labels).WithAnnotations(s.Annotations)
@@ -120,11 +141,14 @@ func desiredService(app *v1alpha1.WebApp) *corev1ac.ServiceApplyConfiguration {
 			spec.WithType(s.Type)
 		}
 	}
-	return service
+	return service, nil
 }
 
-// convert copies an API type to its apply configuration. It cannot fail, because both have the same JSON form.
-func convert(from, to any) {
-	data, _ := json.Marshal(from)
-	_ = json.Unmarshal(data, to)
+// convert copies an API type to its apply configuration, which has the same JSON form.
+func convert(from, to any) error {
+	data, err := json.Marshal(from)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(data, to)
 }

@@ -2,6 +2,7 @@ package webapp
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -62,9 +63,14 @@ func TestPortsAndTheReadinessProbeFollowTheSpec(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			app := newApp("{" + test.spec + "}")
+			pod, podErr := desiredPod(app.Spec)
+			service, serviceErr := desiredService(app)
+			if err := errors.Join(podErr, serviceErr); err != nil {
+				t.Fatal(err)
+			}
 
 			var containerPorts []int32
-			for _, port := range desiredPod(app.Spec).Containers[0].Ports {
+			for _, port := range pod.Containers[0].Ports {
 				containerPorts = append(containerPorts, *port.ContainerPort)
 			}
 			if diff := cmp.Diff(test.wantContainer, containerPorts); diff != "" {
@@ -72,7 +78,7 @@ func TestPortsAndTheReadinessProbeFollowTheSpec(t *testing.T) {
 			}
 
 			var servicePorts []string
-			for _, port := range desiredService(app).Spec.Ports {
+			for _, port := range service.Spec.Ports {
 				servicePorts = append(servicePorts, fmt.Sprint(*port.Port, "->", port.TargetPort))
 			}
 			if diff := cmp.Diff(strings.Fields(test.wantService), servicePorts); diff != "" {
@@ -80,7 +86,7 @@ func TestPortsAndTheReadinessProbeFollowTheSpec(t *testing.T) {
 			}
 
 			var probed string
-			if probe := desiredPod(app.Spec).Containers[0].ReadinessProbe; probe != nil {
+			if probe := pod.Containers[0].ReadinessProbe; probe != nil {
 				probed = probe.TCPSocket.Port.String()
 			}
 			if probed != test.wantProbe {

@@ -8,13 +8,9 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kubefake "k8s.io/client-go/kubernetes/fake"
-	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/record"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/fake"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 // The pods never terminate.
@@ -36,10 +32,7 @@ func TestDrainTakesItsTimeoutWhateverTheAPIServersClockSays(t *testing.T) {
 					Spec:   appsv1.DeploymentSpec{Replicas: new(int32(0))},
 					Status: appsv1.DeploymentStatus{Replicas: 1},
 				}
-				queue := controller.NewQueue("", controller.Options{})
-				defer queue.ShutDown()
-				scope := informer.NewFactory(&rest.Config{}, informer.FactoryOptions{}).NewScope(t.Context())
-				c := New(kubefake.NewClientset(deployment), fake.NewSimpleClientset(app), scope, queue, &record.FakeRecorder{})
+				c := newController(t, kubefake.NewClientset(deployment), fake.NewSimpleClientset(app))
 
 				for {
 					result, err := c.finalize(t.Context(), app, 30*time.Second)

@@ -34,32 +34,28 @@ const (
 	podListTimeout = 10 * time.Second
 )
 
-// checkPods brings the cause that updateStatus reports up to date, if a check is due, and returns when to come back. d is
-// the Deployment, or nil. It never waits for the rate limit.
-func (c *Controller) checkPods(ctx context.Context, app *v1alpha1.WebApp, d *appsv1.Deployment) controller.Result {
+// checkPods returns why the pods of app are not ready, or "", and when to check again. d is the Deployment, or nil. It lists
+// the pods only if that is due and the rate limit allows it, and otherwise returns the cause that it has found last.
+func (c *Controller) checkPods(ctx context.Context, app *v1alpha1.WebApp, d *appsv1.Deployment) (cause string, _ controller.Result) {
 	key := cache.MetaObjectToName(app)
 	if d == nil || !waitsForPods(d) { // also right after each change to d, so a new rollout starts afresh
 		c.podChecks.forget(key)
-		return controller.Result{}
+		return "", controller.Result{}
 	}
 	check, found := c.podChecks.get(key)
 	if !found {
-		check = podCheck{due: time.Now().Add(firstCheckDelay), cause: reportedCause(app)}
-		if check.cause != "" { // after a restart, WebApps without a known cause go first
-			check.due = c.podChecks.nextDue()
-		}
+		check = c.podChecks.first(reportedCause(app))
 	}
-	overdue := time.Since(check.due)
-	if overdue >= 0 && c.podChecks.limiter.Allow() {
+	if isDue := !time.Now().Before(check.due); isDue && c.podChecks.limiter.Allow() {
 		check = podCheck{cause: c.findCause(ctx, app, check.cause), due: c.podChecks.nextDue()}
 	}
 	c.podChecks.set(key, check)
+	return check.cause, controller.Result{RequeueAfter: check.requeueDelay(), Reason: "waiting for pods"}
+}
 
-	delay := time.Until(check.due)
-	if delay <= 0 { // The limit is reached. Backing off keeps a long backlog cheap, and lets a newcomer try more often.
-		delay = wait.Jitter(podListGap+overdue/8, 1)
-	}
-	return controller.Result{RequeueAfter: delay, Reason: "waiting for pods"}
+// waitsForPods reports whether the Deployment controller has seen the latest spec, and has pods that are not available.
+func waitsForPods(d *appsv1.Deployment) bool {
+	return d.Status.ObservedGeneration >= d.Generation && d.Status.AvailableReplicas < d.Status.Replicas
 }
 
 // findCause lists the pods of app and returns a message that names one, or "". It returns the previous message for as long
@@ -100,6 +96,16 @@ type podCheck struct {
 	cause string    // see findCause
 }
 
+// requeueDelay returns the time until the check is due. One that is overdue has hit the rate limit, and backs off by an
+// eighth of how late it is. That keeps a long backlog cheap, and lets a WebApp that has just begun to fail try more often.
+func (c podCheck) requeueDelay() time.Duration {
+	overdue := time.Since(c.due)
+	if overdue < 0 {
+		return -overdue
+	}
+	return wait.Jitter(podListGap+overdue/8, 1)
+}
+
 // podChecks has a podCheck for each WebApp that waits for pods. It is safe for concurrent use.
 type podChecks struct {
 	limiter *rate.Limiter
@@ -110,6 +116,15 @@ type podChecks struct {
 
 func newPodChecks() *podChecks {
 	return &podChecks{limiter: rate.NewLimiter(rate.Every(podListGap), 1), checks: map[cache.ObjectName]podCheck{}}
+}
+
+// first returns the podCheck of a WebApp that has none. If its status has a cause already, as after a restart, it is
+// scheduled like a repeat, so that WebApps without a known cause go first.
+func (p *podChecks) first(cause string) podCheck {
+	if cause != "" {
+		return podCheck{due: p.nextDue(), cause: cause}
+	}
+	return podCheck{due: time.Now().Add(firstCheckDelay)}
 }
 
 // nextDue returns when to repeat a check. The interval grows with the number of WebApps, so that repeats take at most

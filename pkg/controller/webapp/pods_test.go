@@ -21,7 +21,6 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/status"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/fake"
 )
 
@@ -73,18 +72,18 @@ func (f *podFixture) start() {
 		f.writes++
 		return true, app, nil
 	})
-	c := &Controller{kube: kube, client: client, events: f.events, podChecks: newPodChecks()}
+	c := &Controller{kube: kube, client: client.PlatformV1alpha1(), events: f.events, podChecks: newPodChecks()}
 	reconcile := func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 		f.mu.Lock() // for the reactors too
 		defer f.mu.Unlock()
 		start, app := time.Now(), f.apps[key.Name]
 		d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: new(int32(1))}, Status: f.deployments[key.Name]}
 		d.Generation = 1
-		result := c.checkPods(ctx, app, d)
+		cause, result := c.checkPods(ctx, app, d)
 		if took := time.Since(start); took > 0 {
 			f.Errorf("checkPods held a worker for %s, want it not to wait", took)
 		}
-		return result, c.updateStatus(ctx, app, d, status.State{}, nil)
+		return result, c.updateStatus(ctx, app, observed{deployment: d, podCause: cause})
 	}
 	queue := controller.NewQueue("", controller.Options{Workers: 1})
 	for _, app := range f.apps {

@@ -16,7 +16,8 @@ const (
 	defaultPort = 8080
 )
 
-// mainPort returns the container port that spec.port stands for, and whether the template declares it.
+// mainPort returns the container port that spec.port stands for, and whether the template declares it. Of the first
+// container's TCP ports with that number, or with any if spec.port is not set, it is the one named "http", or else the first.
 func mainPort(spec v1alpha1.WebAppSpec) (main corev1.ContainerPort, declared bool) {
 	main = corev1.ContainerPort{Name: portName, ContainerPort: cmp.Or(spec.Port, defaultPort)}
 	if spec.Template == nil || len(spec.Template.Spec.Containers) == 0 {
@@ -31,7 +32,8 @@ func mainPort(spec v1alpha1.WebAppSpec) (main corev1.ContainerPort, declared boo
 	return main, declared
 }
 
-// needsMainPort is false only if the template and spec.ports describe all ports between them.
+// needsMainPort reports whether the first container must have the main port. It need not if the WebApp has a template and
+// spec.ports, and neither spec.port nor a targetPort asks for it.
 func needsMainPort(spec v1alpha1.WebAppSpec) bool {
 	return spec.Port != 0 || spec.Template == nil || len(spec.Ports) == 0 ||
 		slices.ContainsFunc(spec.Ports, func(port v1alpha1.ServicePort) bool { return targetsMainPort(spec, port) })
@@ -55,7 +57,7 @@ func declaredPort(spec v1alpha1.WebAppSpec, name string) (number int32, found bo
 	return 0, false
 }
 
-// servicePorts returns the ports of the Service. Each has a targetPort, so that a change to the default is reverted too.
+// servicePorts returns the ports of the Service. Each has a targetPort, even the default one, so that an edit of it is reverted.
 func servicePorts(spec v1alpha1.WebAppSpec) []v1alpha1.ServicePort {
 	main, _ := mainPort(spec)
 	mainTarget := intstr.FromInt32(main.ContainerPort)
@@ -78,8 +80,9 @@ func servicePorts(spec v1alpha1.WebAppSpec) []v1alpha1.ServicePort {
 	return ports
 }
 
-// probedPort returns what the Service's first TCP port targets. It returns a number, because a probe knows only the names of its
-// own container. A name that nobody declares stays, so that the pod, which the Service cannot reach, does not become ready.
+// probedPort returns the port for the default readiness probe: the target of the Service's first TCP port. It resolves a name
+// to its number, because a probe knows only the names of its own container. A name that no container declares is returned as it
+// is. The probe then fails, as it should, because the Service cannot reach the pod either.
 func probedPort(spec v1alpha1.WebAppSpec) (_ intstr.IntOrString, found bool) {
 	ports := servicePorts(spec)
 	n := slices.IndexFunc(ports, func(port v1alpha1.ServicePort) bool {

@@ -21,36 +21,45 @@ const contentHashKey = "hash"
 // hashConfigMap replaces the content of a ConfigMap with a hash. Changing how it is computed restarts pods on upgrade.
 func hashConfigMap(o informer.Object) {
 	m := o.(*corev1.ConfigMap)
-	content, _ := json.Marshal([]any{m.Data, m.BinaryData}) // sorts the keys
+	content, _ := json.Marshal([]any{m.Data, m.BinaryData}) // sorts the keys, and cannot fail for strings and bytes
 	hash := sha256.Sum256(content)
 	*m = corev1.ConfigMap{ObjectMeta: informer.Identity(m)}
 	m.Data = map[string]string{contentHashKey: hex.EncodeToString(hash[:16])}
 }
 
+// trimDeployment keeps what scale and rolloutState read. Only a child keeps conditions, because their messages can be long.
 func trimDeployment(o informer.Object) {
 	d := o.(*appsv1.Deployment)
-	d.ObjectMeta = childMetadata(d)
-	d.Spec = appsv1.DeploymentSpec{Replicas: d.Spec.Replicas, Paused: d.Spec.Paused}
 	var conditions []appsv1.DeploymentCondition
 	for _, c := range d.Status.Conditions {
-		if len(d.OwnerReferences) > 0 && (c.Type == appsv1.DeploymentProgressing || c.Type == appsv1.DeploymentReplicaFailure) {
+		if isChild(d) && (c.Type == appsv1.DeploymentProgressing || c.Type == appsv1.DeploymentReplicaFailure) {
 			conditions = append(conditions, c)
 		}
 	}
+	d.ObjectMeta = trimmedMetadata(d)
+	d.Spec = appsv1.DeploymentSpec{Replicas: d.Spec.Replicas, Paused: d.Spec.Paused}
 	d.Status.Conditions = conditions
 }
 
+// trimService keeps only metadata. Apply detects drift by the managedFields.
 func trimService(o informer.Object) {
-	*o.(*corev1.Service) = corev1.Service{ObjectMeta: childMetadata(o)}
+	service := o.(*corev1.Service)
+	*service = corev1.Service{ObjectMeta: trimmedMetadata(service)}
 }
 
-// childMetadata returns the metadata that child.Set reads, or only the identity if no WebApp controls o.
-func childMetadata(o informer.Object) metav1.ObjectMeta {
+// isChild reports whether the WebApp of the same name controls o.
+func isChild(o metav1.Object) bool {
+	ref := metav1.GetControllerOfNoCopy(o)
+	return ref != nil && ref.Kind == kind.Kind && ref.Name == o.GetName()
+}
+
+// trimmedMetadata returns the identity and the shard of o and, if it is a child, the metadata that child.Set reads. It modifies o.
+func trimmedMetadata(o informer.Object) metav1.ObjectMeta {
 	kept := informer.Identity(o)
-	if ref := metav1.GetControllerOfNoCopy(o); ref != nil && ref.Kind == kind.Kind && ref.Name == o.GetName() {
+	if isChild(o) {
 		child.TrimMetadata(o)
 		kept.Annotations, kept.ManagedFields = o.GetAnnotations(), o.GetManagedFields()
-		kept.OwnerReferences = []metav1.OwnerReference{*ref}
+		kept.OwnerReferences = []metav1.OwnerReference{*metav1.GetControllerOfNoCopy(o)}
 	}
 	if shard, found := o.GetLabels()[informer.ShardLabel]; found {
 		kept.Labels = map[string]string{informer.ShardLabel: shard}

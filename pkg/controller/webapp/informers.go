@@ -1,0 +1,57 @@
+package webapp
+
+import (
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	appslisters "k8s.io/client-go/listers/apps/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	listers "github.com/steadwatch/steadwatch/pkg/generated/listers/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// setUpInformers requests the caches, and says which keys their events enqueue. Without an event, a key is reconciled again
+// only after an error, or while its pods start (checkPods) or terminate (finalize), because pods are not watched.
+func (c *Controller) setUpInformers(scope *informer.Scope, queue *controller.Queue) {
+	apps, core := appsv1.SchemeGroupVersion, corev1.SchemeGroupVersion
+
+	// A WebApp enqueues itself.
+	c.webApps = informer.Namespaced[*v1alpha1.WebApp](scope, Resource,
+		informer.Options{Sharded: true, Transform: informer.StripManagedFields})
+	c.webApps.AddTypedIndexers(cache.TypedIndexers[*v1alpha1.WebApp]{byConfigMap: configMapKeys})
+	c.webApps.AddEventHandler(queue.EnqueueSelf())
+	c.webAppLister = listers.NewWebAppLister(c.webApps.GetIndexer())
+
+	// A child enqueues its owner.
+	enqueueOwner := queue.EnqueueOwner(kind, c.webApps.GetIndexer())
+
+	c.deployments = informer.Namespaced[*appsv1.Deployment](scope, apps.WithResource("deployments"),
+		informer.Options{LabelSelector: webAppLabel, Sharded: true, Transform: trimDeployment})
+	c.deployments.AddEventHandler(enqueueOwner)
+	c.deploymentLister = appslisters.NewDeploymentLister(c.deployments.GetIndexer())
+
+	c.services = informer.Namespaced[*corev1.Service](scope, core.WithResource("services"),
+		informer.Options{LabelSelector: webAppLabel, Sharded: true, Transform: trimService})
+	c.services.AddEventHandler(enqueueOwner)
+	c.serviceLister = corelisters.NewServiceLister(c.services.GetIndexer())
+
+	// A dependency enqueues the WebApps that refer to it.
+	configMaps := informer.Namespaced[*corev1.ConfigMap](scope, core.WithResource("configmaps"),
+		informer.Options{Transform: hashConfigMap})
+	configMaps.AddEventHandler(queue.EnqueueByIndex(c.webApps.GetIndexer(), byConfigMap))
+	c.configMapLister = corelisters.NewConfigMapLister(configMaps.GetIndexer())
+}
+
+// byConfigMap indexes WebApps by the keys of the ConfigMaps that they refer to.
+const byConfigMap = "configMap"
+
+func configMapKeys(app *v1alpha1.WebApp) ([]string, error) {
+	var keys []string
+	for name := range configMapRefs(app) {
+		keys = append(keys, cache.NewObjectName(app.Namespace, name).String())
+	}
+	return keys, nil
+}
