@@ -1,4 +1,9 @@
-// Package podstatus says why the pods of a workload are not ready, for a condition or for explain.
+// Package podstatus says why the pods of a workload are not ready, for a condition or for explain:
+//
+//	problems, err := podstatus.Problems(ctx, kube.CoreV1().Pods(namespace), "app=web")
+//	if err == nil && len(problems) > 0 {
+//		message = status.Sanitize(problems[0].String())
+//	}
 //
 // # Limits
 //
@@ -20,13 +25,16 @@ import (
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 )
 
+// maxPods bounds the size of a response.
+const maxPods = 500
+
 // Problem is why one pod is not ready. Summary and Detail quote untrusted text: pass them through status.Sanitize.
 type Problem struct {
 	// Summary is a sentence that starts with "pod NAME". It stays the same while the kubelet or the scheduler retries.
 	Summary string
 	// Detail is what the pod reports besides, if anything. It may change with each retry.
 	Detail string
-	// Command shows more. It contains only names that the API server has validated.
+	// Command is a kubectl command that shows more. It contains only names that the API server has validated.
 	Command string
 	// Failing is false if the pod may just be slow to start.
 	Failing bool
@@ -44,7 +52,7 @@ func Problems(ctx context.Context, client coreclient.PodInterface, selector stri
 	list, err := client.List(ctx, metav1.ListOptions{
 		LabelSelector: selector,
 		FieldSelector: "status.phase!=Failed,status.phase!=Succeeded",
-		Limit:         500,
+		Limit:         maxPods,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("list pods: %w", err)
@@ -78,13 +86,10 @@ func ofLatestReplicaSet(pods []corev1.Pod) []corev1.Pod {
 func diagnoseAll(pods []corev1.Pod) []Problem {
 	var failing, slow []Problem
 	for _, pod := range pods {
-		p := diagnose(&pod)
-		if p.Summary == "" {
+		if condition(&pod, corev1.PodReady).Status == corev1.ConditionTrue {
 			continue
 		}
-		p.Summary = fmt.Sprintf("pod %s: %s.", pod.Name, strings.TrimSuffix(p.Summary, "."))
-		p.Command = cmp.Or(p.Command, describe(&pod))
-		p.Created = pod.CreationTimestamp.Time
+		p := diagnose(&pod)
 		if p.Failing {
 			failing = append(failing, p)
 		} else {
@@ -97,17 +102,19 @@ func diagnoseAll(pods []corev1.Pod) []Problem {
 	return slow
 }
 
-func describe(pod *corev1.Pod) string {
-	return fmt.Sprintf("kubectl describe pod %s -n %s", pod.Name, pod.Namespace)
+// diagnose returns the Problem of a pod that is not ready.
+func diagnose(pod *corev1.Pod) Problem {
+	p := findCause(pod)
+	p.Summary = fmt.Sprintf("pod %s: %s.", pod.Name, strings.TrimSuffix(p.Summary, "."))
+	p.Command = cmp.Or(p.Command, fmt.Sprintf("kubectl describe pod %s -n %s", pod.Name, pod.Namespace))
+	p.Created = pod.CreationTimestamp.Time
+	return p
 }
 
-// diagnose returns the zero Problem for a pod that is ready.
-func diagnose(pod *corev1.Pod) Problem {
-	scheduled, ready := condition(pod, corev1.PodScheduled), condition(pod, corev1.PodReady)
-	switch {
-	case ready.Status == corev1.ConditionTrue:
-		return Problem{}
-	case scheduled.Status == corev1.ConditionFalse:
+// findCause blames the scheduler, or else the first failing container, or else the first slow one. Like the functions that it
+// calls, it leaves to diagnose what all Problems have in common.
+func findCause(pod *corev1.Pod) Problem {
+	if scheduled := condition(pod, corev1.PodScheduled); scheduled.Status == corev1.ConditionFalse {
 		return Problem{Summary: join(cmp.Or(scheduled.Reason, "not scheduled"), withoutNodeCounts(scheduled.Message)), Failing: true}
 	}
 	var slow Problem
@@ -115,21 +122,19 @@ func diagnose(pod *corev1.Pod) Problem {
 		if c.Ready { // also an init container that has completed
 			continue
 		}
-		p := diagnoseContainer(pod, c, i < len(pod.Status.InitContainerStatuses))
+		p := findContainerCause(pod, c, i < len(pod.Status.InitContainerStatuses))
 		if p.Failing {
 			return p
 		}
 		slow = cmp.Or(slow, p)
 	}
 	// No container is to blame before the kubelet's first report, with a readiness gate, or on a node that is lost.
+	ready := condition(pod, corev1.PodReady)
 	return cmp.Or(slow, Problem{Summary: fmt.Sprintf("%s, and not ready", pod.Status.Phase), Detail: ready.Message})
 }
 
-// backoffReset is how long a container has to run until the kubelet forgets that it has crashed.
-const backoffReset = 10 * time.Minute
-
-// diagnoseContainer is for a container that is not ready.
-func diagnoseContainer(pod *corev1.Pod, c corev1.ContainerStatus, isInit bool) Problem {
+// findContainerCause is for a container that is not ready.
+func findContainerCause(pod *corev1.Pod, c corev1.ContainerStatus, isInit bool) Problem {
 	name := "container " + c.Name
 	if isInit {
 		name = "init " + name
@@ -139,10 +144,7 @@ func diagnoseContainer(pod *corev1.Pod, c corev1.ContainerStatus, isInit bool) P
 		waiting = *c.State.Waiting
 	}
 	starting := waiting.Reason == "" || waiting.Reason == "ContainerCreating" || waiting.Reason == "PodInitializing"
-	exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-	if c.State.Running != nil && time.Since(c.State.Running.StartedAt.Time) > backoffReset {
-		exit = nil
-	}
+	exit := recentExit(c)
 
 	switch {
 	case waiting.Reason == "ErrImagePull", waiting.Reason == "ImagePullBackOff": // the two alternate
@@ -154,7 +156,7 @@ func diagnoseContainer(pod *corev1.Pod, c corev1.ContainerStatus, isInit bool) P
 			Detail: exit.Message, Failing: true}
 		if exit.Reason == "OOMKilled" || !hasLivenessOrStartupProbe(pod, c.Name) {
 			p.Command = fmt.Sprintf("kubectl logs %s -n %s -c %s --previous", pod.Name, pod.Namespace, c.Name)
-		} else { // only Events say whether the kubelet has stopped it
+		} else { // only the Events, which the default Command prints, say whether the kubelet has stopped it
 			p.Summary += ", by itself or after a failed liveness or startup probe"
 		}
 		return p
@@ -169,6 +171,17 @@ func diagnoseContainer(pod *corev1.Pod, c corev1.ContainerStatus, isInit bool) P
 	}
 	return Problem{Summary: fmt.Sprintf("%s has not started (%s), and may be waiting for a volume, its image or the network",
 		name, waiting.Reason)}
+}
+
+// backoffReset is how long a container has to run until the kubelet forgets that it has crashed.
+const backoffReset = 10 * time.Minute
+
+// recentExit returns how a container has last exited, or nil if it never has, or has run for backoffReset since.
+func recentExit(c corev1.ContainerStatus) *corev1.ContainerStateTerminated {
+	if c.State.Running != nil && time.Since(c.State.Running.StartedAt.Time) > backoffReset {
+		return nil
+	}
+	return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 }
 
 func hasLivenessOrStartupProbe(pod *corev1.Pod, container string) bool {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -48,10 +49,7 @@ func TestSummaryStaysTheSameWhileACauseLasts(t *testing.T) {
 			for i, status := range cause.Statuses {
 				pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web-1"}, Spec: cause.Spec, Status: status}
 				got := problemsOf(t, pod)
-				for i := range got {
-					got[i].Detail = ""
-				}
-				if diff := cmp.Diff([]Problem{want}, got); diff != "" {
+				if diff := cmp.Diff([]Problem{want}, got, cmpopts.IgnoreFields(Problem{}, "Detail")); diff != "" {
 					t.Errorf("status %d (-want +got):\n%s", i, diff)
 				}
 			}
