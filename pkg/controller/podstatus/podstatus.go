@@ -32,7 +32,7 @@ const maxPods = 500
 type Problem struct {
 	// Summary is a sentence that starts with "pod NAME". It stays the same while the kubelet or the scheduler retries.
 	Summary string
-	// Detail is what the pod reports besides, if anything. It may change with each retry.
+	// Detail is what the pod reports besides, or advice, or empty. It may change with each retry.
 	Detail string
 	// Command is a kubectl command that shows more. It contains only names that the API server has validated.
 	Command string
@@ -161,7 +161,7 @@ func findContainerCause(pod *corev1.Pod, c corev1.ContainerStatus, isInit bool) 
 		}
 		return p
 	case waiting.Reason == "CreateContainerConfigError": // the message names a Secret or a key, and has nothing that varies
-		return Problem{Summary: join(name, waiting.Reason, waiting.Message), Failing: true}
+		return Problem{Summary: join(name, waiting.Reason, waiting.Message), Detail: configAdvice(waiting.Message), Failing: true}
 	case !starting:
 		return Problem{Summary: join(name, waiting.Reason), Detail: waiting.Message, Failing: true}
 	case c.State.Running != nil && isInit:
@@ -182,6 +182,14 @@ func recentExit(c corev1.ContainerStatus) *corev1.ContainerStateTerminated {
 		return nil
 	}
 	return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+}
+
+// configAdvice returns the way out if the kubelet's message is about a missing Secret, ConfigMap or key, and otherwise "".
+func configAdvice(message string) string {
+	if strings.HasSuffix(message, " not found") || strings.HasPrefix(message, "couldn't find key ") {
+		return "Create what is missing, or change the spec."
+	}
+	return ""
 }
 
 func hasLivenessOrStartupProbe(pod *corev1.Pod, container string) bool {

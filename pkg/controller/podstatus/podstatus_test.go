@@ -57,6 +57,26 @@ func TestSummaryStaysTheSameWhileACauseLasts(t *testing.T) {
 	}
 }
 
+func TestMissingSecretIsReportedWithTheWayOut(t *testing.T) {
+	const advice = " Create what is missing, or change the spec."
+	for message, wantAdvice := range map[string]string{
+		`secret "db" not found`:                                 advice,
+		"couldn't find key password in Secret prod/db":          advice,
+		"container has runAsNonRoot and image will run as root": "",
+	} {
+		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web-1"}}
+		waiting := &corev1.ContainerStateWaiting{Reason: "CreateContainerConfigError", Message: message}
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "app", State: corev1.ContainerState{Waiting: waiting}}}
+
+		got := problemsOf(t, pod)
+
+		want := "pod web-1: container app: CreateContainerConfigError: " + message + "." + wantAdvice
+		if len(got) != 1 || got[0].String() != want {
+			t.Errorf("got %v, want only %q", got, want)
+		}
+	}
+}
+
 func TestProblemsPicksThePodsThatMatter(t *testing.T) {
 	// A pod's name is its ReplicaSet and its state. They are listed in the order of their creation.
 	for name, test := range map[string]struct{ pods, want []string }{
