@@ -1,9 +1,15 @@
-// Command podschema adjusts the schema of spec.template, spec.strategy and spec.ports in the generated WebApp CRD, in place. Markers
-// cannot do that, because the types belong to Kubernetes.
+// Command podschema adjusts the schema of spec.template, spec.strategy and spec.ports in the generated WebApp CRD, in place.
+// Markers cannot do that, because the types belong to Kubernetes. hack/update-codegen.sh runs it after controller-gen:
+//
+//	go run ./hack/podschema manifests/crd/platform.tejo.dev_webapps.yaml
+//
+// # Limits
+//
+// It knows the layout of that one CRD, and panics if a field that it changes is gone.
 package main
 
 import (
-	"cmp"
+	"fmt"
 	"log"
 	"math"
 	"os"
@@ -11,13 +17,109 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
+// object is a YAML mapping, such as a schema.
 type object = map[string]any
 
-// quantity matches the strings that resource.ParseQuantity accepts, with a bounded exponent.
-const quantity = `^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$`
+func main() {
+	if len(os.Args) != 2 {
+		log.Fatal("usage: podschema CRD_FILE")
+	}
+	if err := adjustFile(os.Args[1]); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func adjustFile(file string) error {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	var crd object
+	if err := yaml.Unmarshal(data, &crd); err != nil {
+		return fmt.Errorf("parse %s: %w", file, err)
+	}
+	for _, version := range at(crd, "spec")["versions"].([]any) {
+		spec := at(version, "schema", "openAPIV3Schema", "properties", "spec", "properties")
+		adjustPorts(at(spec, "ports"))
+		adjustStrategy(at(spec, "strategy"))
+		adjustTemplate(at(spec, "template"))
+	}
+	if data, err = yaml.Marshal(crd); err != nil {
+		return err
+	}
+	return os.WriteFile(file, append([]byte("---\n"), data...), 0o644)
+}
+
+func adjustPorts(ports object) {
+	// As a CEL rule, this would exceed the cost limit of Kubernetes 1.33.
+	targetPort := at(ports, "items", "properties", "targetPort")
+	targetPort["minimum"], targetPort["maximum"] = 1, math.MaxUint16
+}
+
+func adjustStrategy(strategy object) {
+	at(strategy, "properties", "type")["enum"] = []string{"RollingUpdate", "Recreate"}
+	for _, name := range []string{"maxSurge", "maxUnavailable"} { // a number of pods, or a percentage
+		amount := at(strategy, "properties", "rollingUpdate", "properties", name)
+		amount["minimum"], amount["maximum"] = 0, math.MaxInt32
+		amount["pattern"] = `^[0-9]{1,9}%$`
+	}
+}
+
+func adjustTemplate(template object) {
+	metadata, pod := at(template, "properties", "metadata"), at(template, "properties", "spec")
+	delete(at(pod, "properties"), "ephemeralContainers") // not allowed in a template
+	adjustRecursively(metadata)
+	adjustRecursively(pod)
+}
+
+// adjustRecursively adjusts the schema of a part of the template, which may be nil, and all schemas within it.
+func adjustRecursively(schema object) {
+	if schema == nil {
+		return
+	}
+	// With descriptions, the CRD exceeds the 256 KiB annotation that client-side apply stores it in.
+	delete(schema, "description")
+
+	isIntOrString := schema["x-kubernetes-int-or-string"] == true
+	switch {
+	case isIntOrString && schema["pattern"] != nil: // only a resource.Quantity has both
+		replaceQuantity(schema)
+	case isIntOrString: // a larger number would fail to decode
+		schema["minimum"], schema["maximum"] = 0, math.MaxInt32
+	case schema["format"] == "int32": // which Kubernetes 1.33 does not enforce
+		setDefault(schema, "minimum", math.MinInt32)
+		setDefault(schema, "maximum", math.MaxInt32)
+	}
+
+	for name := range at(schema, "properties") {
+		property := at(schema, "properties", name)
+		if isListOfStructs := at(property, "items")["type"] == "object"; isListOfStructs {
+			setDefault(property, "maxItems", maxItems(name))
+		}
+		adjustRecursively(property)
+	}
+	adjustRecursively(at(schema, "items"))
+	adjustRecursively(at(schema, "additionalProperties"))
+}
+
+// quantityPattern matches the strings that resource.ParseQuantity accepts, with a bounded exponent.
+const quantityPattern = `^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$`
+
+// replaceQuantity makes the schema of a quantity accept "cpu: 0.5", as a Deployment does. A CRD has no type for "number or
+// string". So it allows every type, and rules out booleans, objects and arrays with constraints that none of them meets.
+func replaceQuantity(schema object) {
+	clear(schema)
+	schema["x-kubernetes-preserve-unknown-fields"] = true
+	schema["pattern"], schema["maxLength"] = quantityPattern, 64
+	schema["minimum"], schema["maximum"] = 0, 1e18
+	schema["not"] = object{"enum": []bool{true, false}}
+	schema["minProperties"], schema["maxProperties"] = 1, 0
+	schema["minItems"], schema["maxItems"] = 1, 0
+}
 
 // maxItems bounds each list of structs in a template. An empty struct takes three bytes of JSON and up to hundreds in memory,
-// so without a bound, a few objects would exhaust the controller's. No real application comes near these.
+// so without a bound, a few objects would exhaust the controller's memory.
+// No real application comes near these bounds.
 func maxItems(list string) int {
 	switch list {
 	case "env":
@@ -30,44 +132,6 @@ func maxItems(list string) int {
 	return 256
 }
 
-func main() {
-	if err := run(os.Args[1]); err != nil {
-		log.Fatal(err)
-	}
-}
-
-func run(file string) error {
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	var crd object
-	if err := yaml.Unmarshal(data, &crd); err != nil {
-		return err
-	}
-	for _, version := range at(crd, "spec")["versions"].([]any) {
-		spec := at(version, "schema", "openAPIV3Schema", "properties", "spec", "properties")
-		// As a CEL rule, this would exceed the cost limit of Kubernetes 1.33.
-		targetPort := at(spec, "ports", "items", "properties", "targetPort")
-		targetPort["minimum"], targetPort["maximum"] = 1, math.MaxUint16
-
-		strategy := at(spec, "strategy", "properties")
-		at(strategy, "type")["enum"] = []string{"RollingUpdate", "Recreate"}
-		for _, amount := range at(strategy, "rollingUpdate", "properties") { // a number of pods, or a percentage
-			at(amount)["minimum"], at(amount)["maximum"], at(amount)["pattern"] = 0, math.MaxInt32, `^[0-9]{1,9}%$`
-		}
-
-		template := at(spec, "template", "properties")
-		delete(at(template, "spec", "properties"), "ephemeralContainers") // not allowed in a template
-		adjust(at(template, "metadata"))
-		adjust(at(template, "spec"))
-	}
-	if data, err = yaml.Marshal(crd); err != nil {
-		return err
-	}
-	return os.WriteFile(file, append([]byte("---\n"), data...), 0o644)
-}
-
 // at returns the object at a path, or nil.
 func at(value any, path ...string) object {
 	o, _ := value.(object)
@@ -77,36 +141,8 @@ func at(value any, path ...string) object {
 	return o
 }
 
-func adjust(schema object) {
-	if schema == nil {
-		return
+func setDefault(schema object, keyword string, value any) {
+	if schema[keyword] == nil {
+		schema[keyword] = value
 	}
-	// With descriptions, the CRD exceeds the 256 KiB annotation that client-side apply stores it in.
-	delete(schema, "description")
-
-	switch intOrString := schema["x-kubernetes-int-or-string"] == true; {
-	case intOrString && schema["pattern"] != nil:
-		// A Deployment accepts "cpu: 0.5", but a CRD has no type for "number or string". So allow every type, and
-		// rule out booleans, objects and arrays with constraints that none of them meets.
-		clear(schema)
-		schema["x-kubernetes-preserve-unknown-fields"] = true
-		schema["pattern"], schema["maxLength"] = quantity, 64
-		schema["minimum"], schema["maximum"] = 0, 1e18
-		schema["not"] = object{"enum": []bool{true, false}}
-		schema["minProperties"], schema["maxProperties"] = 1, 0
-		schema["minItems"], schema["maxItems"] = 1, 0
-	case intOrString: // a larger number would fail to decode
-		schema["minimum"], schema["maximum"] = 0, math.MaxInt32
-	case schema["format"] == "int32": // which Kubernetes 1.33 does not enforce
-		schema["minimum"], schema["maximum"] = cmp.Or[any](schema["minimum"], math.MinInt32), cmp.Or[any](schema["maximum"], math.MaxInt32)
-	}
-
-	for name, property := range at(schema, "properties") {
-		if at(property, "items")["type"] == "object" && at(property)["maxItems"] == nil {
-			at(property)["maxItems"] = maxItems(name)
-		}
-		adjust(at(property))
-	}
-	adjust(at(schema, "items"))
-	adjust(at(schema, "additionalProperties"))
 }
