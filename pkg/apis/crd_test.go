@@ -7,32 +7,83 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/yaml"
 
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	platform "github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer/informertest"
 )
 
-// The known fields have a CEL rule, which informertest cannot evaluate. A pattern in its place would refuse the value with
-// a regular expression for a message. TestWebAppSchema and TestApplicationRouteSchema try the rules on an API server.
+const (
+	webAppCRD = "platform.tejo.dev_webapps.yaml"
+	routeCRD  = "networking.tejo.dev_applicationroutes.yaml"
+)
+
+func readCRD(t *testing.T, file string) []byte {
+	t.Helper()
+	manifest, err := os.ReadFile(filepath.Join("../../manifests/crd", file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return manifest
+}
+
+// The known fields are checked by a CEL rule, which gives a better message than a pattern, but which informertest cannot
+// evaluate. TestWebAppSchema and TestApplicationRouteSchema try those rules on an API server.
 func TestCRDsAdmitOnlyWhatDecodes(t *testing.T) {
 	for _, test := range []struct {
 		file   string
 		object runtime.Object
 		known  []string
 	}{
-		{"platform.tejo.dev_webapps.yaml", &platform.WebApp{}, []string{"spec.drainTimeout"}},
-		{"networking.tejo.dev_applicationroutes.yaml", &networking.ApplicationRoute{}, []string{"spec.timeout"}},
+		{webAppCRD, &platform.WebApp{}, []string{"spec.drainTimeout"}},
+		{routeCRD, &networking.ApplicationRoute{}, []string{"spec.timeout"}},
 	} {
-		crd, err := os.ReadFile(filepath.Join("../../manifests/crd", test.file))
-		if err != nil {
-			t.Fatal(err)
-		}
+		crd := readCRD(t, test.file)
 		// Kubernetes 1.33 does not enforce the format int32, so the CRDs must not count on it.
 		file := filepath.Join(t.TempDir(), test.file)
 		if err := os.WriteFile(file, bytes.ReplaceAll(crd, []byte("format: int32"), []byte("format: int64")), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		informertest.CheckCRD(t, file, test.object, test.known...)
+	}
+}
+
+// Client-side apply stores the whole object in an annotation, and annotations are limited to 256 KiB.
+func TestWebAppCRDFitsClientSideApply(t *testing.T) {
+	const maxBytes = 200 << 10
+	data, err := yaml.YAMLToJSON(readCRD(t, webAppCRD))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(data) > maxBytes {
+		t.Errorf("got %d bytes of JSON, want at most %d", len(data), maxBytes)
+	}
+}
+
+func TestEveryListOfStructsIsBounded(t *testing.T) {
+	var check func(path string, schema map[string]any)
+	check = func(path string, schema map[string]any) {
+		if items, ok := schema["items"].(map[string]any); ok && items["type"] == "object" && schema["maxItems"] == nil {
+			t.Errorf("%s has no maxItems", path)
+		}
+		for name, value := range schema {
+			switch value := value.(type) {
+			case map[string]any:
+				check(path+"."+name, value)
+			case []any:
+				for _, item := range value {
+					inner, _ := item.(map[string]any)
+					check(path+"."+name, inner)
+				}
+			}
+		}
+	}
+	for _, file := range []string{webAppCRD, routeCRD} {
+		var crd map[string]any
+		if err := yaml.Unmarshal(readCRD(t, file), &crd); err != nil {
+			t.Fatal(err)
+		}
+		check(file, crd)
 	}
 }

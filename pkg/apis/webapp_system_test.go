@@ -1,62 +1,12 @@
 package apis_test
 
 import (
-	"os"
 	"strings"
 	"testing"
-
-	"sigs.k8s.io/yaml"
 
 	platform "github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 )
-
-// Client-side apply stores the whole object in an annotation, and annotations are limited to 256 KiB.
-func TestWebAppCRDFitsClientSideApply(t *testing.T) {
-	const maxBytes = 200 << 10
-	manifest, err := os.ReadFile("../../manifests/crd/platform.tejo.dev_webapps.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	data, err := yaml.YAMLToJSON(manifest)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(data) > maxBytes {
-		t.Errorf("got %d bytes of JSON, want at most %d", len(data), maxBytes)
-	}
-}
-
-func TestEveryListOfStructsIsBounded(t *testing.T) {
-	var check func(path string, schema map[string]any)
-	check = func(path string, schema map[string]any) {
-		if items, ok := schema["items"].(map[string]any); ok && items["type"] == "object" && schema["maxItems"] == nil {
-			t.Errorf("%s has no maxItems", path)
-		}
-		for name, value := range schema {
-			switch value := value.(type) {
-			case map[string]any:
-				check(path+"."+name, value)
-			case []any:
-				for _, item := range value {
-					inner, _ := item.(map[string]any)
-					check(path+"."+name, inner)
-				}
-			}
-		}
-	}
-	for _, file := range []string{"platform.tejo.dev_webapps.yaml", "networking.tejo.dev_applicationroutes.yaml"} {
-		manifest, err := os.ReadFile("../../manifests/crd/" + file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var crd map[string]any
-		if err := yaml.Unmarshal(manifest, &crd); err != nil {
-			t.Fatal(err)
-		}
-		check(file, crd)
-	}
-}
 
 func TestWebAppTemplateSchema(t *testing.T) {
 	control := withCRDs(t)
