@@ -50,7 +50,7 @@ func (m *Manager) AddCluster(ctx context.Context, name string, config *rest.Conf
 	config.Dial = c.dial
 	config.Wrap(c.requests.instrument)
 	config.Wrap(controller.RecordWrites)
-	config.Wrap(m.election.fence)
+	config.Wrap(m.election.Fence)
 	c.factory = m.newFactory(config, informer.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: m.factory.Monitor()})
 	c.ctx, c.stop = context.WithCancel(ctx)
 

@@ -69,7 +69,7 @@ func TestOnlyAFailureOfTheServerClosesTheConnectionOfALeaseRequest(t *testing.T)
 		{"canceled by the caller", noResponse, time.Second, false},
 	}
 	clients := map[string]func(context.Context, *Manager){
-		"election": func(ctx context.Context, m *Manager) { m.election.elector.Run(ctx) },
+		"election": func(ctx context.Context, m *Manager) { m.election.Elector().Run(ctx) },
 		"canary":   func(ctx context.Context, m *Manager) { m.canary.Run(ctx) },
 	}
 	for _, test := range tests {

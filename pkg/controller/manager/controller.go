@@ -15,6 +15,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/explain"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/election"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -101,7 +102,7 @@ func (m *Manager) Add(ctx context.Context, name string, o controller.Options, se
 	}
 	isAdded = true
 	if primary != nil && primary.Scope().Factory() == m.factory {
-		m.election.advertise(primary.Resource())
+		advertise(m.election, primary.Resource())
 	}
 	removePage := m.debug.Add(explained)
 	go func() {
@@ -226,8 +227,8 @@ func (m *Manager) runController(c *managed) {
 
 // reconcile calls the controller's own function if that is safe.
 func (m *Manager) reconcile(ctx context.Context, c *managed, key cache.ObjectName) (controller.Result, error) {
-	if !m.election.isLeader() { // after the process was suspended, a worker may wake up before lead does
-		return controller.Result{}, errLeaseLost
+	if !m.election.IsLeader() { // after the process was suspended, a worker may wake up before lead does
+		return controller.Result{}, election.ErrLeaseLost
 	}
 	if err := informer.SyncError(key.Namespace, c.required...); err != nil {
 		return controller.Result{RequeueAfter: time.Second, Reason: err.Error()}, nil

@@ -2,10 +2,6 @@ package manager
 
 import (
 	"context"
-	"errors"
-	"net/http"
-	"net/http/httptest"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -18,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -58,96 +53,6 @@ func leaseHeldBy(holder string) *coordinationv1.Lease {
 }
 
 func isForLeases(r request) bool { return r.resource == "leases" }
-
-func TestFenceAllowsWritesOnlyWhileTheLeaseIsHeld(t *testing.T) {
-	renewed := func(age time.Duration) func(*election) {
-		return func(e *election) { e.lock.deadline.Store(new(time.Now().Add(renewDeadline - age))) }
-	}
-	tests := []struct {
-		name         string
-		args         []string
-		prepare      func(*election)
-		wantWriteErr string
-	}{
-		{name: "never acquired", prepare: func(*election) {}, wantWriteErr: fenced},
-		{name: "just renewed", prepare: renewed(0)},
-		{name: "just before the renew deadline", prepare: renewed(renewDeadline - time.Nanosecond)},
-		{name: "at the renew deadline", prepare: renewed(renewDeadline), wantWriteErr: fenced},
-		{name: "without leader election", args: []string{"--leader-elect=false"}, prepare: func(*election) {}},
-		{
-			name:         "without leader election, after Run has returned",
-			args:         []string{"--leader-elect=false"},
-			prepare:      func(e *election) { e.stopped.Store(true) },
-			wantWriteErr: fenced,
-		},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				e, err := newElection(&rest.Config{}, parseOptions(t, test.args...))
-				if err != nil {
-					t.Fatal(err)
-				}
-				test.prepare(e)
-				transport := e.fence(roundTripperFunc(func(*http.Request) (*http.Response, error) {
-					return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
-				}))
-
-				_, err = transport.RoundTrip(httptest.NewRequest(http.MethodGet, "/", nil))
-				checkError(t, http.MethodGet, err, "")
-				for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
-					_, err := transport.RoundTrip(httptest.NewRequest(method, "/", nil))
-					checkError(t, method, err, test.wantWriteErr)
-				}
-			})
-		})
-	}
-}
-
-// unrenewableLock can be read, acquired and released, but each renewal times out after a second.
-type unrenewableLock struct {
-	resourcelock.Interface
-	record resourcelock.LeaderElectionRecord
-}
-
-func (l *unrenewableLock) Get(context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
-	return new(l.record), []byte(l.record.HolderIdentity), nil
-}
-
-func (l *unrenewableLock) Update(_ context.Context, r resourcelock.LeaderElectionRecord) error {
-	if r.HolderIdentity == l.record.HolderIdentity {
-		time.Sleep(time.Second)
-		return errors.New("timeout")
-	}
-	l.record = r
-	return nil
-}
-
-func TestLeaderThatCannotRenewStopsAtTheDeadlineAndDoesNotRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		e, err := newElection(&rest.Config{}, parseOptions(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		lock := &unrenewableLock{Interface: e.lock.Interface}
-		e.lock.Interface = lock
-		var running sync.WaitGroup
-		running.Go(func() { e.elector.Run(t.Context()) })
-
-		advance(renewDeadline - time.Millisecond)
-		if !e.isLeader() {
-			t.Error("just before the renew deadline: isLeader is false, want true")
-		}
-		advance(time.Millisecond)
-		if e.isLeader() {
-			t.Error("at the renew deadline: isLeader is true, want false")
-		}
-		running.Wait()
-		if got, want := lock.record.HolderIdentity, lock.Identity(); got != want {
-			t.Errorf("got the holder %q, want %q: the Lease may be another's by now, and must not be released", got, want)
-		}
-	})
-}
 
 func TestRunFailsWhenTheLeaseIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -233,23 +138,22 @@ func TestAllWorkEndsAtTheRenewDeadline(t *testing.T) {
 	}
 }
 
-// A process that resumes finds the deadline passed, and its goroutines and timers wake up in any order.
-func TestResumedLeaderNeitherReconcilesNorRenews(t *testing.T) {
+// In a process that was suspended, a worker may wake up before the Manager has noticed that the Lease is lost.
+func TestWorkerChecksTheLeaseBeforeEachReconcile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
-		l := startBusyLeader(t, server, "--watch-canary-interval=0")
-		started, version := l.started.Load(), server.list("leases")[0].GetResourceVersion()
+		holdLease(t, server)
+		r := newReplica(t, server)
+		var calls atomic.Int32
+		r.addController("webapp", controller.Options{}, counting(&calls))
+		r.start()
 
-		l.election.lock.deadline.Store(new(time.Now())) // its timer is late
-		advance(renewDeadline)
+		_, err := r.reconcile(t.Context(), r.listControllers()[0], cache.NewObjectName("prod", "web"))
 
-		if got := l.started.Load() - started; got != 0 {
-			t.Errorf("got %d reconciles after the deadline, want none", got)
+		checkError(t, "a reconcile without the Lease", err, "leader election lost")
+		if got := calls.Load(); got != 0 {
+			t.Errorf("got %d calls of the controller's function, want none", got)
 		}
-		if got := server.list("leases")[0].GetResourceVersion(); got != version {
-			t.Errorf("got the Lease with resourceVersion %s, want still %s", got, version)
-		}
-		checkError(t, "Run", l.result(), "leader election lost")
 	})
 }
 
@@ -350,14 +254,15 @@ func TestStandbyWaitsForTheLeaseOfACrashedLeaderToExpire(t *testing.T) {
 func TestStandbyShutsDownAtOnceAndLeavesTheLeaseAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
-		leader := startReplica(t, server)
+		startReplica(t, server)
+		leader := leaseHolder(server)
 		standby := startReplica(t, server)
 
 		standby.cancel()
 
 		checkError(t, "Run", standby.result(), "")
-		if got, want := leaseHolder(server), leader.election.lock.Identity(); got != want {
-			t.Errorf("got the holder %q, want the leader %q", got, want)
+		if got := leaseHolder(server); got == "" || got != leader {
+			t.Errorf("got the holder %q, want still the leader %q", got, leader)
 		}
 	})
 }
@@ -449,14 +354,15 @@ func TestShutdownTimeoutFencesReconcilesAndKeepsTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
 		r, _ := startWithBlockedReconcile(t, server)
+		leader := leaseHolder(server)
 
 		r.cancel()
 		advance(r.options.ShutdownTimeout)
 
 		checkError(t, "Run", r.result(), "still running after --shutdown-timeout")
 		checkError(t, "a write", r.write("late"), fenced)
-		if got, want := leaseHolder(server), r.election.lock.Identity(); got != want {
-			t.Errorf("got the holder %q, want still %q", got, want)
+		if got := leaseHolder(server); got == "" || got != leader {
+			t.Errorf("got the holder %q, want still %q", got, leader)
 		}
 
 		standby := startReplica(t, server)
@@ -475,12 +381,12 @@ func TestLeaseHasTheLabelsThatThePluginReads(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		e.advertise(webApps)
-		e.advertise(corev1.SchemeGroupVersion.WithResource("pods"))
+		advertise(e, webApps)
+		advertise(e, corev1.SchemeGroupVersion.WithResource("pods"))
 
-		if err := e.lock.Create(t.Context(), resourcelock.LeaderElectionRecord{}); err != nil {
-			t.Fatal(err)
-		}
+		stop := e.Start(t.Context())
+		defer stop()
+		synctest.Wait()
 
 		want := map[string]string{
 			"steadwatch.tejo.dev/manager":    "test",

@@ -9,6 +9,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/election"
 )
 
 // electionHeadStart is how long the informers wait for the first attempt to acquire the Lease. If that succeeds, their
@@ -49,8 +51,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	background := context.WithoutCancel(ctx)
 	stopServers := m.startServers()
 	stopEvents := m.startEvents(background)
-	stopElection := m.election.start(background)
-	electedAtOnce := m.election.isElectedWithin(m.stopping, electionHeadStart)
+	stopElection := m.election.Start(background)
+	electedAtOnce := m.isElectedWithin(electionHeadStart)
 	m.startInformers(background)
 
 	err := m.lead(electedAtOnce)
@@ -68,6 +70,18 @@ func (m *Manager) beginShutdown() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stopping.begin()
+}
+
+// isElectedWithin returns true as soon as this process is elected, or false after the timeout or when the shutdown begins.
+func (m *Manager) isElectedWithin(timeout time.Duration) bool {
+	select {
+	case <-m.election.Elected():
+		return true
+	case <-m.stopping.Done():
+		return false
+	case <-time.After(timeout):
+		return false
+	}
 }
 
 // startInformers starts the factories of all clusters.
@@ -112,7 +126,7 @@ func (m *Manager) lead(electedAtOnce bool) error {
 	case <-m.stopping.Done():
 		m.running.Wait() // none has begun
 		return nil
-	case <-m.election.elected:
+	case <-m.election.Elected():
 	}
 
 	m.goUntilShutdown(m.logUnusableCaches)
@@ -125,8 +139,8 @@ func (m *Manager) lead(electedAtOnce bool) error {
 	m.activate(!electedAtOnce)
 
 	select {
-	case <-m.election.lock.lost:
-		return errLeaseLost
+	case <-m.election.Lost():
+		return election.ErrLeaseLost
 	case <-m.stopping.Done():
 		return m.drain()
 	}
@@ -170,10 +184,10 @@ func (m *Manager) drain() error {
 	select {
 	case <-ended:
 		return nil
-	case <-m.election.lock.lost:
-		return errLeaseLost
+	case <-m.election.Lost():
+		return election.ErrLeaseLost
 	case <-time.After(m.options.ShutdownTimeout):
-		m.election.lock.abandon() // the next leader has to wait for the expiry, by when this process has exited
+		m.election.Abandon() // the next leader has to wait for the expiry, by when this process has exited
 		return errShutdownTimeout
 	}
 }

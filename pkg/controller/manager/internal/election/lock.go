@@ -1,17 +1,13 @@
-package manager
+package election
 
 import (
 	"context"
-	"errors"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
-
-var errLeaseLost = errors.New("leader election lost")
 
 // timedLock knows until when this process may act as the leader. The elector does not: it counts the renew deadline
 // from its first failed attempt, not from its last renewal, and so goes on even after the Lease has expired.
@@ -30,9 +26,9 @@ type timedLock struct {
 	timer    *time.Timer               // calls abandon at the deadline; only the elector's goroutine uses it
 }
 
-func newTimedLock(renewDeadline time.Duration) *timedLock {
+func newTimedLock(lock resourcelock.Interface, renewDeadline time.Duration) *timedLock {
 	lost := make(chan struct{})
-	return &timedLock{renewDeadline: renewDeadline, lost: lost, abandon: sync.OnceFunc(func() { close(lost) })}
+	return &timedLock{Interface: lock, renewDeadline: renewDeadline, lost: lost, abandon: sync.OnceFunc(func() { close(lost) })}
 }
 
 func (l *timedLock) isHeld() bool { return l.deadline.Load() != nil && !l.isLost() }
@@ -49,7 +45,7 @@ func (l *timedLock) isLost() bool {
 
 func (l *timedLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
 	if l.isLost() {
-		return nil, nil, errLeaseLost
+		return nil, nil, ErrLeaseLost
 	}
 	record, raw, err := l.Interface.Get(ctx)
 	if err == nil && l.isHeld() && record.HolderIdentity != "" && record.HolderIdentity != l.Identity() {
@@ -66,17 +62,18 @@ func (l *timedLock) Update(ctx context.Context, r resourcelock.LeaderElectionRec
 	return l.write(ctx, r, l.Interface.Update)
 }
 
-// write sends a record. If that succeeds in time, the deadline counts from before the request.
+// write sends a record and, if that succeeds in time, extends the deadline. That counts from the record's RenewTime, which is
+// before the request, because a standby may start to count as soon as the API server has stored the record.
 func (l *timedLock) write(ctx context.Context, r resourcelock.LeaderElectionRecord,
 	send func(context.Context, resourcelock.LeaderElectionRecord) error) error {
 	if l.isLost() {
-		return errLeaseLost
+		return ErrLeaseLost
 	}
 	if err := send(ctx, r); err != nil {
 		return err
 	}
 	if l.isLost() {
-		return errLeaseLost
+		return ErrLeaseLost
 	}
 	deadline := r.RenewTime.Add(l.renewDeadline)
 	l.deadline.Store(&deadline)
@@ -85,38 +82,4 @@ func (l *timedLock) write(ctx context.Context, r resourcelock.LeaderElectionReco
 	}
 	l.timer = time.AfterFunc(time.Until(deadline), l.abandon)
 	return nil
-}
-
-// leaseLabels are the labels by which kubectl steadwatch finds the leader for an object. They grow while the elector runs.
-type leaseLabels struct {
-	mu  sync.Mutex
-	all map[string]string
-}
-
-func (l *leaseLabels) set(key, value string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.all[key] = value
-}
-
-func (l *leaseLabels) clone() map[string]string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return maps.Clone(l.all)
-}
-
-// labeledLock writes the current labels with each record.
-type labeledLock struct {
-	*resourcelock.LeaseLock
-	labels *leaseLabels
-}
-
-func (l labeledLock) Create(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
-	l.Labels = l.labels.clone()
-	return l.LeaseLock.Create(ctx, r)
-}
-
-func (l labeledLock) Update(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
-	l.Labels = l.labels.clone()
-	return l.LeaseLock.Update(ctx, r)
 }

@@ -1,0 +1,158 @@
+package election
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+)
+
+// Elections between several processes are tested with the manager.
+
+const (
+	leaseDuration = 15 * time.Second
+	renewDeadline = 10 * time.Second
+)
+
+// memoryLock is a Lease that nobody holds at first.
+type memoryLock struct {
+	resourcelock.Interface
+	record          resourcelock.LeaderElectionRecord
+	renewalsTimeOut bool // each after a second; the Lease can still be acquired and released
+}
+
+func (l *memoryLock) Get(context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+	return new(l.record), []byte(l.record.HolderIdentity), nil
+}
+
+func (l *memoryLock) Update(_ context.Context, r resourcelock.LeaderElectionRecord) error {
+	if l.renewalsTimeOut && r.HolderIdentity == l.record.HolderIdentity {
+		time.Sleep(time.Second)
+		return errors.New("timeout")
+	}
+	l.record = r
+	return nil
+}
+
+// newElection returns an Election whose Lease is in memory.
+func newElection(t *testing.T) (*Election, *memoryLock) {
+	t.Helper()
+	e, err := New(&rest.Config{}, cache.NewObjectName("system", "test"), leaseDuration)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lock := &memoryLock{Interface: e.lock.Interface}
+	e.lock.Interface = lock
+	return e, lock
+}
+
+// advance lets fake time pass, and waits for all that happens at the last instant.
+func advance(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+// acceptAll is a transport that responds to every request with status 200.
+type acceptAll struct{}
+
+func (acceptAll) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+}
+
+func TestFenceAllowsWritesOnlyWhileTheLeaseIsHeld(t *testing.T) {
+	renewed := func(age time.Duration) func(*Election) {
+		return func(e *Election) { e.lock.deadline.Store(new(time.Now().Add(renewDeadline - age))) }
+	}
+	startAndStop := func(e *Election) {
+		stop := e.Start(context.Background())
+		stop()
+	}
+	tests := []struct {
+		name         string
+		disabled     bool
+		prepare      func(*Election)
+		wantWriteErr error
+	}{
+		{name: "never acquired", prepare: func(*Election) {}, wantWriteErr: errNotLeader},
+		{name: "just renewed", prepare: renewed(0)},
+		{name: "just before the renew deadline", prepare: renewed(renewDeadline - time.Nanosecond)},
+		{name: "at the renew deadline", prepare: renewed(renewDeadline), wantWriteErr: errNotLeader},
+		{name: "disabled", disabled: true, prepare: func(*Election) {}},
+		{name: "disabled and stopped", disabled: true, prepare: startAndStop, wantWriteErr: errNotLeader},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				e, _ := newElection(t)
+				if test.disabled {
+					e = Disabled()
+				}
+				test.prepare(e)
+				transport := e.Fence(acceptAll{})
+
+				if _, err := transport.RoundTrip(httptest.NewRequest(http.MethodGet, "/", nil)); err != nil {
+					t.Errorf("GET: got the error %v, want none", err)
+				}
+				for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
+					if _, err := transport.RoundTrip(httptest.NewRequest(method, "/", nil)); !errors.Is(err, test.wantWriteErr) {
+						t.Errorf("%s: got the error %v, want %v", method, err, test.wantWriteErr)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestLeaderThatCannotRenewStopsAtTheDeadlineAndDoesNotRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, lock := newElection(t)
+		lock.renewalsTimeOut = true
+		stop := e.Start(t.Context())
+
+		advance(renewDeadline - time.Millisecond)
+		if !e.IsLeader() {
+			t.Error("just before the renew deadline: IsLeader is false, want true")
+		}
+		advance(time.Millisecond)
+		if e.IsLeader() {
+			t.Error("at the renew deadline: IsLeader is true, want false")
+		}
+		stop()
+		if got, want := lock.record.HolderIdentity, lock.Identity(); got != want {
+			t.Errorf("got the holder %q, want %q: the Lease may be another's by now, and must not be released", got, want)
+		}
+	})
+}
+
+// A process that resumes finds the deadline passed, and its goroutines and timers wake up in any order.
+func TestResumedLeaderDoesNotRenew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, lock := newElection(t)
+		stop := e.Start(t.Context())
+		defer stop()
+		advance(time.Second)
+		renewed := lock.record.RenewTime
+
+		e.lock.deadline.Store(new(time.Now())) // its timer is late
+
+		if e.IsLeader() {
+			t.Error("IsLeader is true, want false before the timer has fired")
+		}
+		advance(renewDeadline)
+		if got := lock.record.RenewTime; !got.Equal(&renewed) {
+			t.Errorf("got a renewal at %s, want none after that at %s", got, renewed)
+		}
+		select {
+		case <-e.Lost():
+		default:
+			t.Error("Lost is open, want it closed")
+		}
+	})
+}
