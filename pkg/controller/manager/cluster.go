@@ -14,13 +14,14 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/metrics"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 // cluster is another cluster than the Manager's own.
 type cluster struct {
 	factory  *informer.Factory
-	requests *requestMetrics
+	requests *metrics.Requests
 	dialer   *connrotation.Dialer // knows its open connections
 
 	ctx     context.Context
@@ -46,9 +47,9 @@ func (m *Manager) AddCluster(ctx context.Context, name string, config *rest.Conf
 	if config.Proxy == nil {
 		config.Proxy = http.ProxyFromEnvironment // or else client-go would cache the transport of each client
 	}
-	c := &cluster{requests: newRequestMetrics(name), dialer: connrotation.NewDialer(config.Dial), stopped: make(chan struct{})}
+	c := &cluster{requests: metrics.NewRequests(name), dialer: connrotation.NewDialer(config.Dial), stopped: make(chan struct{})}
 	config.Dial = c.dial
-	config.Wrap(c.requests.instrument)
+	config.Wrap(c.requests.Instrument)
 	config.Wrap(controller.RecordWrites)
 	config.Wrap(m.election.Fence)
 	c.factory = m.newFactory(config, informer.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: m.factory.Monitor()})

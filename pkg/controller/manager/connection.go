@@ -18,22 +18,26 @@ import (
 // client-go shares one HTTP/2 connection between clients with equal TLS settings, unless their config has Dial or
 // Proxy. So the clientsets of the controllers leave that server too, and their requests in flight fail.
 func closeConnectionOnFailure(next http.RoundTripper) http.RoundTripper {
-	return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
-		if r.URL.Query().Has("watch") {
-			return next.RoundTrip(r) // see informer.WatchIdleTimeout
-		}
-		var connection atomic.Pointer[net.Conn]
-		ctx := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
-			GotConn: func(info httptrace.GotConnInfo) { connection.Store(&info.Conn) },
-		})
-		response, err := roundTripAndRead(next, r.WithContext(ctx))
-		failed := err != nil || response.StatusCode >= http.StatusInternalServerError
-		canceled := errors.Is(ctx.Err(), context.Canceled) // by the caller, which says nothing about the server
-		if c := connection.Load(); c != nil && failed && !canceled {
-			(*c).Close()
-		}
-		return response, err
+	return closingTransport{next}
+}
+
+type closingTransport struct{ next http.RoundTripper }
+
+func (t closingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Query().Has("watch") {
+		return t.next.RoundTrip(r) // see informer.WatchIdleTimeout
+	}
+	var connection atomic.Pointer[net.Conn]
+	ctx := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
+		GotConn: func(info httptrace.GotConnInfo) { connection.Store(&info.Conn) },
 	})
+	response, err := roundTripAndRead(t.next, r.WithContext(ctx))
+	failed := err != nil || response.StatusCode >= http.StatusInternalServerError
+	canceled := errors.Is(ctx.Err(), context.Canceled) // by the caller, which says nothing about the server
+	if c := connection.Load(); c != nil && failed && !canceled {
+		(*c).Close()
+	}
+	return response, err
 }
 
 // roundTripAndRead returns a response whose body is in memory, because a server can also stop after the headers.

@@ -16,6 +16,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/explain"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/election"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/metrics"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -45,7 +46,7 @@ type managed struct {
 	endScope  context.CancelFunc
 	queue     *controller.Queue
 	reconcile controller.ReconcileFunc
-	metrics   *controllerMetrics
+	metrics   *metrics.Controller
 
 	required    []*informer.Informer // the primary ones, and then the others that the setup has requested
 	primary     []*informer.Informer // one for each namespace
@@ -68,10 +69,10 @@ type managed struct {
 //
 // In a reconcile, derive ctx from the Context of your scope. That of the reconcile ends with it.
 func (m *Manager) Add(ctx context.Context, name string, o controller.Options, setup SetupFunc) error {
-	c := &managed{ctx: ctx, stopped: make(chan struct{}), metrics: newControllerMetrics(name)}
+	c := &managed{ctx: ctx, stopped: make(chan struct{}), metrics: metrics.NewController(name)}
 	scopeCtx, endScope := context.WithCancel(context.WithoutCancel(ctx)) // the scope outlives the last reconcile
 	c.scope, c.endScope = m.factory.NewScope(scopeCtx), endScope
-	c.queue = controller.NewQueue(name, c.metrics.instrument(m.options.QueueOptions(o)))
+	c.queue = controller.NewQueue(name, c.metrics.Instrument(m.options.QueueOptions(o)))
 	isAdded := false
 	defer func() { // also if setup panics, which a reconcile survives
 		if !isAdded {
@@ -93,7 +94,7 @@ func (m *Manager) Add(ctx context.Context, name string, o controller.Options, se
 	explained := explain.Controller{Queue: c.queue, Informers: c.required, ShardLease: m.options.shardLease}
 	if primary != nil {
 		c.otherShards = m.watchOtherShards(primary)
-		primary.AddEventHandler(c.metrics.convergenceHandler())
+		primary.AddEventHandler(c.metrics.ConvergenceHandler())
 		explained.Resource, explained.Cluster = primary.Resource(), primary.Scope().Factory()
 	}
 

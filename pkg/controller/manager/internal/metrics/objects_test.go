@@ -1,4 +1,4 @@
-package manager
+package metrics
 
 import (
 	"fmt"
@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -35,12 +34,11 @@ func pod(namespace string, ready corev1.ConditionStatus, reason string) *corev1.
 }
 
 // collect returns the samples of one metric, by the values of its labels other than the controller.
-func collect(t *testing.T, send func(gauges, *managed), c *managed) map[string]float64 {
+func collect(t *testing.T, send func(chan<- prometheus.Metric, string, []*informer.Informer),
+	pods []*informer.Informer) map[string]float64 {
 	t.Helper()
-	c.queue = controller.NewQueue("pod", controller.Options{})
-	defer c.queue.ShutDown()
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(prometheus.CollectorFunc(func(samples chan<- prometheus.Metric) { send(samples, c) }))
+	registry.MustRegister(prometheus.CollectorFunc(func(samples chan<- prometheus.Metric) { send(samples, "pod", pods) }))
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +66,7 @@ func TestNotReadySeriesAreBoundedAndCountEveryObject(t *testing.T) {
 		pods = append(pods, pod(fmt.Sprint("team-", n), corev1.ConditionUnknown, "Pending"))
 	}
 
-	series := collect(t, gauges.sendNotReady, &managed{primary: podInformers[*corev1.Pod](t, pods)})
+	series := collect(t, CollectNotReady, podInformers[*corev1.Pod](t, pods))
 
 	// Each namespace has one series, and so has _other. The noisy namespace has maxReasons more.
 	if got, want := len(series), maxNamespaces+1+maxReasons; got != want {
@@ -94,7 +92,7 @@ func TestUndecodableBuiltInObjectIsCountedWithTheKindOfTheOthers(t *testing.T) {
 	undecodable.Namespace = "b"
 	pods := []any{pod("a", corev1.ConditionFalse, "Pending"), undecodable}
 
-	got := collect(t, gauges.sendNotReady, &managed{primary: podInformers[*corev1.Pod](t, pods, "a", "b")})
+	got := collect(t, CollectNotReady, podInformers[*corev1.Pod](t, pods, "a", "b"))
 
 	if diff := cmp.Diff(map[string]float64{"Pod a Pending": 1, "Pod b Undecodable": 1}, got); diff != "" {
 		t.Errorf("series (-want +got):\n%s", diff)
@@ -108,7 +106,7 @@ func TestObjectsAreCountedByShard(t *testing.T) {
 		pods = append(pods, &metav1.PartialObjectMetadata{ObjectMeta: metadata})
 	}
 
-	got := collect(t, gauges.sendShardObjects, &managed{otherShards: podInformers[*metav1.PartialObjectMetadata](t, pods)})
+	got := collect(t, CollectShardObjects, podInformers[*metav1.PartialObjectMetadata](t, pods))
 
 	if diff := cmp.Diff(map[string]float64{"_empty": 1, "blue": 2}, got); diff != "" {
 		t.Errorf("series (-want +got):\n%s", diff)

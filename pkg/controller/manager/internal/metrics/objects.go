@@ -1,0 +1,104 @@
+package metrics
+
+import (
+	"cmp"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// The metrics in this file count objects by labels whose values tenants choose, so the number of values is bounded.
+// Reasons are limited per namespace, so that no tenant can hide another's.
+const (
+	maxNamespaces = 500
+	maxReasons    = 10
+	maxShards     = 100
+)
+
+// otherValues is the label value that stands for all beyond a limit.
+const otherValues = "_other"
+
+// CollectNotReady counts the objects of a controller that are undecodable or have a Ready condition that is not True.
+func CollectNotReady(samples chan<- prometheus.Metric, controller string, primary []*informer.Informer) {
+	kind, reasons := notReadyReasons(primary)
+	limitNamespaces(reasons)
+	for namespace := range reasons {
+		for reason, count := range countValues(reasons[namespace], maxReasons) {
+			labels := prometheus.Labels{"controller": controller, "kind": kind, "object_namespace": namespace, "reason": reason}
+			samples <- gauge("steadwatch_objects_not_ready", "Objects that are not Ready. Only the leader reports them.",
+				labels, float64(count))
+		}
+	}
+}
+
+// notReadyReasons returns the kind of the objects, and by namespace a reason for each one that is not Ready.
+func notReadyReasons(primary []*informer.Informer) (kind string, reasons map[string][]string) {
+	reasons = map[string][]string{}
+	for _, i := range primary {
+		for _, o := range i.Items() {
+			namespace := o.GetNamespace()
+			if undecodable, ok := o.(*informer.UndecodableError); ok {
+				kind = cmp.Or(kind, undecodable.Kind) // that is empty in protobuf, so prefer the kind of a decoded object
+				reasons[namespace] = append(reasons[namespace], "Undecodable")
+				continue
+			}
+			if ready := meta.FindStatusCondition(status.Conditions(o), "Ready"); ready != nil && ready.Status != metav1.ConditionTrue {
+				kind = kindOf(o)
+				reasons[namespace] = append(reasons[namespace], status.Sanitize(ready.Reason))
+			}
+		}
+	}
+	return kind, reasons
+}
+
+// kindOf falls back to the name of the Go type, because a typed object often has an empty TypeMeta.
+func kindOf(o informer.Object) string {
+	return cmp.Or(o.GetObjectKind().GroupVersionKind().Kind, reflect.TypeOf(o).Elem().Name())
+}
+
+// limitNamespaces keeps the first maxNamespaces in alphabetical order, and moves the reasons of the rest to otherValues.
+func limitNamespaces(reasons map[string][]string) {
+	if len(reasons) <= maxNamespaces {
+		return
+	}
+	namespaces := slices.Sorted(maps.Keys(reasons))
+	for _, namespace := range namespaces[maxNamespaces:] {
+		reasons[otherValues] = append(reasons[otherValues], reasons[namespace]...)
+		delete(reasons, namespace)
+	}
+}
+
+// CollectShardObjects counts objects by their shard label. An empty label, which no shard selects, counts as "_empty".
+func CollectShardObjects(samples chan<- prometheus.Metric, controller string, labeled []*informer.Informer) {
+	var shards []string
+	for _, i := range labeled {
+		for _, o := range i.Items() {
+			shards = append(shards, cmp.Or(o.GetLabels()[informer.ShardLabel], "_empty"))
+		}
+	}
+	for shard, count := range countValues(shards, maxShards) {
+		labels := prometheus.Labels{"controller": controller, "object_shard": shard}
+		samples <- gauge("steadwatch_shard_objects", "Objects that are labeled for a shard, whether or not it runs.",
+			labels, float64(count))
+	}
+}
+
+// countValues counts each of the first limit distinct values in alphabetical order, and the rest as otherValues.
+func countValues(values []string, limit int) map[string]int {
+	slices.Sort(values)
+	counts := map[string]int{}
+	for _, value := range values {
+		if counts[value] == 0 && len(counts) >= limit {
+			value = otherValues
+		}
+		counts[value]++
+	}
+	return counts
+}

@@ -1,0 +1,53 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"k8s.io/client-go/util/workqueue"
+)
+
+// workqueueProvider is a workqueue.MetricsProvider. client-go decides which metrics there are, and they have the names that
+// Kubernetes components use.
+type workqueueProvider struct{ factory promauto.Factory }
+
+func (p workqueueProvider) NewDepthMetric(queue string) workqueue.GaugeMetric {
+	return p.gauge(queue, "workqueue_depth", "Keys that wait for a worker.")
+}
+
+func (p workqueueProvider) NewAddsMetric(queue string) workqueue.CounterMetric {
+	return p.counter(queue, "workqueue_adds_total", "Keys added.")
+}
+
+func (p workqueueProvider) NewLatencyMetric(queue string) workqueue.HistogramMetric {
+	return p.histogram(queue, "workqueue_queue_duration_seconds", "How long keys waited for a worker.")
+}
+
+func (p workqueueProvider) NewWorkDurationMetric(queue string) workqueue.HistogramMetric {
+	return p.histogram(queue, "workqueue_work_duration_seconds", "How long workers took for a key.")
+}
+
+func (p workqueueProvider) NewUnfinishedWorkSecondsMetric(queue string) workqueue.SettableGaugeMetric {
+	return p.gauge(queue, "workqueue_unfinished_work_seconds", "Age of all running reconciles together.")
+}
+
+func (p workqueueProvider) NewLongestRunningProcessorSecondsMetric(queue string) workqueue.SettableGaugeMetric {
+	return p.gauge(queue, "workqueue_longest_running_processor_seconds", "Age of the oldest running reconcile.")
+}
+
+func (p workqueueProvider) NewRetriesMetric(queue string) workqueue.CounterMetric {
+	return p.counter(queue, "workqueue_retries_total", "Keys requeued with a delay.")
+}
+
+func (p workqueueProvider) gauge(queue, name, help string) prometheus.Gauge {
+	return p.factory.NewGauge(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: prometheus.Labels{"name": queue}})
+}
+
+func (p workqueueProvider) counter(queue, name, help string) prometheus.Counter {
+	return p.factory.NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: prometheus.Labels{"name": queue}})
+}
+
+func (p workqueueProvider) histogram(queue, name, help string) prometheus.Histogram {
+	return p.factory.NewHistogram(prometheus.HistogramOpts{
+		Name: name, Help: help, ConstLabels: prometheus.Labels{"name": queue}, Buckets: prometheus.ExponentialBuckets(1e-6, 10, 10),
+	})
+}
