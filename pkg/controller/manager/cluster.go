@@ -20,13 +20,12 @@ import (
 
 // cluster is another cluster than the Manager's own.
 type cluster struct {
+	*lifetime
+	stop context.CancelFunc // of the lifetime's context
+
 	factory  *informer.Factory
 	requests *metrics.Requests
 	dialer   *connrotation.Dialer // knows its open connections
-
-	ctx     context.Context
-	stop    context.CancelFunc
-	stopped chan struct{} // closed when the name is free again
 }
 
 // AddCluster returns a Factory for another cluster, which runs until ctx is canceled or Run returns. It watches the given
@@ -40,63 +39,56 @@ func (m *Manager) AddCluster(ctx context.Context, name string, config *rest.Conf
 	if name == "" {
 		return nil, errors.New("add cluster: it needs a name")
 	}
+	c := m.newCluster(ctx, name, config, namespaces)
+	if err := m.registerCluster(c); err != nil {
+		c.stop()
+		return nil, fmt.Errorf("add cluster %s: %w", name, err)
+	}
+	context.AfterFunc(c.ctx, func() { m.unregisterCluster(c) })
+	return c.factory, nil
+}
+
+func (m *Manager) newCluster(ctx context.Context, name string, config *rest.Config, namespaces []string) *cluster {
+	ctx, stop := context.WithCancel(ctx)
+	c := &cluster{lifetime: newLifetime(ctx, name), stop: stop, requests: metrics.NewRequests(name)}
+
 	config = m.options.clientConfig(config)
 	if config.Dial == nil {
 		config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext // as client-go does
 	}
-	if config.Proxy == nil {
-		config.Proxy = http.ProxyFromEnvironment // or else client-go would cache the transport of each client
-	}
-	c := &cluster{requests: metrics.NewRequests(name), dialer: connrotation.NewDialer(config.Dial), stopped: make(chan struct{})}
+	c.dialer = connrotation.NewDialer(config.Dial)
 	config.Dial = c.dial
+	if config.Proxy == nil {
+		config.Proxy = http.ProxyFromEnvironment // without a Proxy, client-go would cache each client's transport beyond the cluster's end
+	}
 	config.Wrap(c.requests.Instrument)
 	config.Wrap(controller.RecordWrites)
 	config.Wrap(m.election.Fence)
 	c.factory = m.newFactory(config, informer.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: m.factory.Monitor()})
-	c.ctx, c.stop = context.WithCancel(ctx)
-
-	for {
-		predecessor, err := m.tryRegisterCluster(c)
-		if err != nil {
-			c.stop()
-			return nil, fmt.Errorf("add cluster %s: %w", name, err)
-		}
-		if predecessor == nil {
-			return c.factory, nil
-		}
-		waitFor(ctx, predecessor.stopped)
-	}
+	return c
 }
 
 // dial keeps a reconcile that outlasts the cluster from opening a connection after all have been closed.
 func (c *cluster) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := c.dialer.DialContext(ctx, network, address)
-	if err == nil && c.ctx.Err() != nil {
+	if err == nil && c.isStopping() {
 		conn.Close()
-		return nil, fmt.Errorf("cluster %s was removed", c.factory.Cluster())
+		return nil, fmt.Errorf("cluster %s was removed", c.name)
 	}
 	return conn, err
 }
 
-func (m *Manager) tryRegisterCluster(c *cluster) (predecessor *cluster, _ error) {
+// registerCluster adds a cluster to the Manager, once its name is free, and brings its factory to the current stage of Run.
+func (m *Manager) registerCluster(c *cluster) error {
+	if err := m.clusterNames.reserve(m.stopping, c.lifetime); err != nil {
+		return err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.stopping.Err() != nil {
-		return nil, errStopped
+	if m.stopping.Err() != nil { // checked again under the lock, because Run may have stopped the other clusters already
+		m.clusterNames.release(c.lifetime)
+		return errStopped
 	}
-	if err := c.ctx.Err(); err != nil {
-		return nil, err
-	}
-	for _, other := range m.clusters {
-		switch {
-		case other.factory.Cluster() != c.factory.Cluster():
-		case other.ctx.Err() == nil:
-			return nil, errors.New("that name is in use: choose another, or cancel the context of the other cluster")
-		default:
-			return other, nil
-		}
-	}
-
 	m.clusters = append(m.clusters, c)
 	if isClosed(m.started) {
 		c.factory.Start(klog.NewContext(context.Background(), m.logger)) // until unregisterCluster
@@ -104,15 +96,14 @@ func (m *Manager) tryRegisterCluster(c *cluster) (predecessor *cluster, _ error)
 	if isClosed(m.leading) {
 		c.factory.Activate()
 	}
-	context.AfterFunc(c.ctx, func() { m.unregisterCluster(c) })
-	return nil, nil
+	return nil
 }
 
 // unregisterCluster stops a cluster, after the reconciles of the controllers that use it and are stopping too.
 func (m *Manager) unregisterCluster(c *cluster) {
-	isOfCluster := func(i *informer.Informer) bool { return i.Cluster() == c.factory.Cluster() }
+	isOfCluster := func(i *informer.Informer) bool { return i.Cluster() == c.name }
 	for _, user := range m.listControllers() {
-		isStopping := user.ctx.Err() != nil || m.stopping.Err() != nil
+		isStopping := user.isStopping() || m.stopping.Err() != nil
 		if isStopping && slices.ContainsFunc(user.scope.Informers(), isOfCluster) {
 			waitFor(m.aborted, user.stopped)
 		}
@@ -122,7 +113,7 @@ func (m *Manager) unregisterCluster(c *cluster) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.clusters = slices.DeleteFunc(m.clusters, func(other *cluster) bool { return other == c })
-	close(c.stopped)
+	m.clusterNames.release(c.lifetime)
 }
 
 func (m *Manager) listClusters() []*cluster {
@@ -131,7 +122,7 @@ func (m *Manager) listClusters() []*cluster {
 	return slices.Clone(m.clusters)
 }
 
-// factories returns that of each cluster, beginning with the Manager's own. It needs the lock.
+// factories returns the factory of each cluster, beginning with the Manager's own. The caller holds m.mu.
 func (m *Manager) factories() []*informer.Factory {
 	factories := []*informer.Factory{m.factory}
 	for _, c := range m.clusters {

@@ -42,6 +42,8 @@ type Primary interface {
 
 // managed is a controller that was added: a scope and a queue. It does not change after Add, except for hasSynced.
 type managed struct {
+	*lifetime // with the context of Add
+
 	scope     *informer.Scope
 	endScope  context.CancelFunc
 	queue     *controller.Queue
@@ -51,9 +53,6 @@ type managed struct {
 	required    []*informer.Informer // the primary ones, and then the others that the setup has requested
 	primary     []*informer.Informer // one for each namespace
 	otherShards []*informer.Informer // nil unless this process is the default shard
-
-	ctx     context.Context // of Add
-	stopped chan struct{}   // closed when the name is free again
 
 	isInitial bool        // it was added before Run, so the process is not ready until it has synced
 	hasSynced atomic.Bool // at some time
@@ -69,7 +68,7 @@ type managed struct {
 //
 // In a reconcile, derive ctx from the Context of your scope. That of the reconcile ends with it.
 func (m *Manager) Add(ctx context.Context, name string, o controller.Options, setup SetupFunc) error {
-	c := &managed{ctx: ctx, stopped: make(chan struct{}), metrics: metrics.NewController(name)}
+	c := &managed{lifetime: newLifetime(ctx, name), metrics: metrics.NewController(name)}
 	scopeCtx, endScope := context.WithCancel(context.WithoutCancel(ctx)) // the scope outlives the last reconcile
 	c.scope, c.endScope = m.factory.NewScope(scopeCtx), endScope
 	c.queue = controller.NewQueue(name, c.metrics.Instrument(m.options.QueueOptions(o)))
@@ -133,52 +132,28 @@ func (c *managed) release() {
 	c.queue.ShutDown()
 }
 
-// register gives a controller its name, once a predecessor that is stopping has freed that.
+// register adds a controller to the Manager, once its name is free. Run then waits until unregister is called.
 func (m *Manager) register(c *managed) error {
-	for {
-		predecessor, err := m.tryRegister(c)
-		if predecessor == nil {
-			return err
-		}
-		select {
-		case <-predecessor.stopped:
-		case <-c.ctx.Done():
-			return c.ctx.Err()
-		case <-m.stopping.Done(): // the predecessor may be waiting for the caller
-			return errStopped
-		}
+	if err := m.controllerNames.reserve(m.stopping, c.lifetime); err != nil {
+		return err
 	}
-}
-
-func (m *Manager) tryRegister(c *managed) (predecessor *managed, _ error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.stopping.Err() != nil {
-		return nil, errStopped
-	}
-	if err := c.ctx.Err(); err != nil {
-		return nil, err
-	}
-	for _, other := range m.controllers {
-		switch {
-		case other.queue.Name != c.queue.Name:
-		case other.ctx.Err() == nil:
-			return nil, errors.New("that name is in use: choose another, or cancel the context of the other controller")
-		default:
-			return other, nil
-		}
+	if m.stopping.Err() != nil { // checked again under the lock, because Run may be waiting already
+		m.controllerNames.release(c.lifetime)
+		return errStopped
 	}
 	c.isInitial = !m.hasRun
 	m.controllers = append(m.controllers, c)
 	m.running.Add(1)
-	return nil, nil
+	return nil
 }
 
 func (m *Manager) unregister(c *managed) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.controllers = slices.DeleteFunc(m.controllers, func(other *managed) bool { return other == c })
-	close(c.stopped)
+	m.controllerNames.release(c.lifetime)
 	m.running.Done()
 }
 
