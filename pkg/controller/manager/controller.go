@@ -6,22 +6,15 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
-	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/explain"
-	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/election"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/metrics"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
-
-// cancelGracePeriod is the last part of Options.ShutdownTimeout, in which canceled reconciles have to return.
-const cancelGracePeriod = 5 * time.Second
 
 // SetupFunc requests a controller's informers from its scope, connects them to its queue, and returns the primary informers
 // and the reconcile function.
@@ -68,52 +61,59 @@ type managed struct {
 //
 // In a reconcile, derive ctx from the Context of your scope. That of the reconcile ends with it.
 func (m *Manager) Add(ctx context.Context, name string, o controller.Options, setup SetupFunc) error {
-	c := &managed{lifetime: newLifetime(ctx, name), metrics: metrics.NewController(name)}
-	scopeCtx, endScope := context.WithCancel(context.WithoutCancel(ctx)) // the scope outlives the last reconcile
-	c.scope, c.endScope = m.factory.NewScope(scopeCtx), endScope
-	c.queue = controller.NewQueue(name, c.metrics.Instrument(m.options.QueueOptions(o)))
+	c := m.newController(ctx, name, o)
 	isAdded := false
-	defer func() { // also if setup panics, which a reconcile survives
+	defer func() { // deferred because setup may panic, and a caller that is a reconcile survives that
 		if !isAdded {
 			c.release()
 		}
 	}()
 
-	var primary Primary
-	primary, c.reconcile = setup(c.scope, c.queue)
-	if primary != nil {
-		c.primary = primary.Informers()
-	}
-	// Explain takes the first informers of a resource for the primary ones, which may also come from another scope.
-	secondary := slices.DeleteFunc(c.scope.Informers(), func(i *informer.Informer) bool { return slices.Contains(c.primary, i) })
-	c.required = slices.Concat(c.primary, secondary)
+	primary := c.setUp(setup)
 	if err := m.validate(c, primary); err != nil {
 		return fmt.Errorf("add controller %s: %w", name, err)
 	}
-	explained := explain.Controller{Queue: c.queue, Informers: c.required, ShardLease: m.options.shardLease}
 	if primary != nil {
 		c.otherShards = m.watchOtherShards(primary)
 		primary.AddEventHandler(c.metrics.ConvergenceHandler())
-		explained.Resource, explained.Cluster = primary.Resource(), primary.Scope().Factory()
 	}
-
 	if err := m.register(c); err != nil {
 		return fmt.Errorf("add controller %s: %w", name, err)
 	}
 	isAdded = true
-	if primary != nil && primary.Scope().Factory() == m.factory {
-		advertise(m.election, primary.Resource())
-	}
-	removePage := m.debug.Add(explained)
+
+	removeFromExplain := m.addToExplain(c, primary)
 	go func() {
-		defer m.unregister(c)
-		defer removePage()
-		defer c.release()
 		m.runController(c)
+		c.release()
+		removeFromExplain()
+		m.unregister(c)
 	}()
 	return nil
 }
 
+func (m *Manager) newController(ctx context.Context, name string, o controller.Options) *managed {
+	c := &managed{lifetime: newLifetime(ctx, name), metrics: metrics.NewController(name)}
+	scopeCtx, endScope := context.WithCancel(context.WithoutCancel(ctx)) // the scope outlives the last reconcile
+	c.scope, c.endScope = m.factory.NewScope(scopeCtx), endScope
+	c.queue = controller.NewQueue(name, c.metrics.Instrument(m.options.QueueOptions(o)))
+	return c
+}
+
+// setUp calls setup, and records its reconcile function and the informers that it has requested.
+func (c *managed) setUp(setup SetupFunc) Primary {
+	primary, reconcile := setup(c.scope, c.queue)
+	c.reconcile = reconcile
+	if primary != nil {
+		c.primary = primary.Informers()
+	}
+	// The primary informers come first, because explain reads the first ones of a resource. They may be of another scope.
+	secondary := slices.DeleteFunc(c.scope.Informers(), func(i *informer.Informer) bool { return slices.Contains(c.primary, i) })
+	c.required = slices.Concat(c.primary, secondary)
+	return primary
+}
+
+// validate returns all that is wrong with what a setup has requested and returned.
 func (m *Manager) validate(c *managed, primary Primary) error {
 	errs := []error{c.scope.Err(), c.queue.Validate()}
 	if c.reconcile == nil {
@@ -124,6 +124,18 @@ func (m *Manager) validate(c *managed, primary Primary) error {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// addToExplain shows a controller on the debug endpoints, and lets kubectl steadwatch find this process for its objects.
+func (m *Manager) addToExplain(c *managed, primary Primary) (remove func()) {
+	explained := explain.Controller{Queue: c.queue, Informers: c.required, ShardLease: m.options.shardLease}
+	if primary != nil {
+		explained.Resource, explained.Cluster = primary.Resource(), primary.Scope().Factory()
+	}
+	if explained.Cluster == m.factory { // the plugin looks for the Lease in the cluster of the object
+		advertise(m.election, explained.Resource)
+	}
+	return m.debug.Add(explained)
 }
 
 // release ends the scope and shuts the queue down.
@@ -161,81 +173,4 @@ func (m *Manager) listControllers() []*managed {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Clone(m.controllers)
-}
-
-// runController waits until the controller can start, starts reconciles until it is to stop, and waits for them.
-func (m *Manager) runController(c *managed) {
-	ctx, cancel := context.WithCancel(c.ctx)
-	defer cancel()
-	defer context.AfterFunc(m.stopping, cancel)()
-
-	if !waitFor(ctx, m.started) || !poll(ctx, func() bool { return c.syncError() == nil }) {
-		return
-	}
-	c.hasSynced.Store(true)
-	if !waitFor(ctx, m.leading) || !poll(ctx, c.canStart) {
-		return
-	}
-
-	// Reconciles are canceled if the Lease is lost, or if they are still running shortly before the timeout.
-	aborted, abort := context.WithCancel(m.aborted)
-	defer abort()
-	context.AfterFunc(ctx, func() {
-		timeout := m.options.ShutdownTimeout
-		select {
-		case <-aborted.Done():
-		case <-time.After(timeout - min(cancelGracePeriod, timeout/2)):
-			abort()
-		}
-	})
-
-	m.logger.Info("Caches have synced, starting workers", "controller", c.queue.Name)
-	err := c.queue.Run(klog.NewContext(ctx, m.logger), func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(aborted, cancel)()
-		return m.reconcile(ctx, c, key)
-	})
-	if err != nil {
-		m.fail(err)
-	}
-}
-
-// reconcile calls the controller's own function if that is safe.
-func (m *Manager) reconcile(ctx context.Context, c *managed, key cache.ObjectName) (controller.Result, error) {
-	if !m.election.IsLeader() { // after the process was suspended, a worker may wake up before lead does
-		return controller.Result{}, election.ErrLeaseLost
-	}
-	if err := informer.SyncError(key.Namespace, c.required...); err != nil {
-		return controller.Result{RequeueAfter: time.Second, Reason: err.Error()}, nil
-	}
-	return c.reconcile(ctx, key)
-}
-
-// syncError is nil once the caches of any one namespace have synced. A namespace that was deleted, or that lacks a
-// RoleBinding, must neither hold up the others nor block a rollout of this process.
-func (c *managed) syncError() error {
-	for _, i := range c.required {
-		if i.Namespace() != corev1.NamespaceAll && i.SyncError() == nil && informer.SyncError(i.Namespace(), c.required...) == nil {
-			return nil
-		}
-	}
-	return informer.SyncError(corev1.NamespaceAll, c.required...)
-}
-
-// canStart is for a leader, whose caches have to be confirmed too.
-func (c *managed) canStart() bool { return c.syncError() == nil && c.scope.HandlersHaveSynced() }
-
-func (m *Manager) initialControllersCanStart() bool {
-	return !slices.ContainsFunc(m.listControllers(), func(c *managed) bool { return c.isInitial && !c.canStart() })
-}
-
-// waitFor returns true once a channel is closed, or false if ctx is canceled first.
-func waitFor(ctx context.Context, closed <-chan struct{}) bool {
-	select {
-	case <-closed:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -10,58 +10,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-
-	"github.com/steadwatch/steadwatch/pkg/canary"
 )
-
-// AddHealthzCheck adds a check to /healthz. It should fail only if a restart would help.
-func (m *Manager) AddHealthzCheck(name string, check func() error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.liveness = append(m.liveness, canary.Check{Name: name, Check: check})
-}
-
-// AddReadyzCheck adds a check to /readyz. It runs on standbys too.
-func (m *Manager) AddReadyzCheck(name string, check func() error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.readiness = append(m.readiness, canary.Check{Name: name, Check: check})
-}
-
-// HealthHandler serves /healthz and /readyz, for a server of your own.
-//
-// The process is ready once the controllers that were added before Run have synced their caches for some namespace, and until
-// the shutdown begins. No cache and no controller that is added later changes that.
-func (m *Manager) HealthHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("/healthz", func(w http.ResponseWriter, r *http.Request) { canary.Healthz(m.livenessChecks()...).ServeHTTP(w, r) })
-	mux.HandleFunc("/readyz", func(w http.ResponseWriter, r *http.Request) { canary.Healthz(m.readinessChecks()...).ServeHTTP(w, r) })
-	return mux
-}
-
-func (m *Manager) livenessChecks() []canary.Check {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Clone(m.liveness)
-}
-
-func (m *Manager) readinessChecks() (checks []canary.Check) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, c := range m.controllers {
-		if c.isInitial {
-			checks = append(checks, canary.Check{Name: c.queue.Name, Check: c.checkReadiness})
-		}
-	}
-	return append(checks, m.readiness...)
-}
-
-func (c *managed) checkReadiness() error {
-	if c.hasSynced.Load() {
-		return nil
-	}
-	return c.syncError()
-}
 
 // MetricsHandler serves the metrics at any path, for a server of your own, which may add TLS and authentication.
 func (m *Manager) MetricsHandler() http.Handler {

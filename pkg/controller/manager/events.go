@@ -2,36 +2,50 @@ package manager
 
 import (
 	"context"
+	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
+	"k8s.io/klog/v2"
 )
 
 // NewRecorder returns a recorder of Events about the types of a scheme, such as that of a generated clientset. It drops those
 // from before and after Run.
 func (m *Manager) NewRecorder(scheme *runtime.Scheme) record.EventRecorder {
-	return recorder{m, scheme}
+	return recorder{sender: &m.events, scheme: scheme, source: corev1.EventSource{Component: m.options.Name}}
 }
 
-// startEvents starts sending Events. client-go's broadcaster runs from its creation and takes its logger then, so it is
-// created only now.
-func (m *Manager) startEvents(ctx context.Context) (stop func()) {
-	broadcaster := record.NewBroadcaster(record.WithContext(ctx))
-	client := coreclient.NewForConfigOrDie(m.Config) // New has built a clientset from the same config
-	broadcaster.StartRecordingToSink(&coreclient.EventSinkImpl{Interface: client.Events("")})
-	m.events.Store(&broadcaster)
+// eventSender holds client-go's broadcaster while Run runs. That starts a goroutine and takes its logger when it is created, so
+// it cannot exist yet when recorders are handed out.
+type eventSender struct {
+	current atomic.Pointer[broadcaster] // nil before and after Run
+}
+
+type broadcaster struct {
+	record.EventBroadcaster
+	logger klog.Logger
+}
+
+// start sends Events to the API server, and logs to the logger of ctx, until stop is called.
+func (s *eventSender) start(ctx context.Context, config *rest.Config) (stop func()) {
+	b := &broadcaster{record.NewBroadcaster(record.WithContext(ctx)), klog.FromContext(ctx)}
+	client := coreclient.NewForConfigOrDie(config) // New has built a clientset from the same config
+	b.StartRecordingToSink(&coreclient.EventSinkImpl{Interface: client.Events("")})
+	s.current.Store(b)
 	return func() {
-		m.events.Store(nil)
-		broadcaster.Shutdown()
+		s.current.Store(nil)
+		b.Shutdown()
 	}
 }
 
-// recorder passes each Event to the broadcaster of Run.
+// recorder passes each Event to the current broadcaster, if there is one.
 type recorder struct {
-	manager *Manager
-	scheme  *runtime.Scheme
+	sender *eventSender
+	scheme *runtime.Scheme
+	source corev1.EventSource
 }
 
 func (r recorder) Event(object runtime.Object, eventType, reason, message string) {
@@ -43,8 +57,7 @@ func (r recorder) Eventf(object runtime.Object, eventType, reason, format string
 }
 
 func (r recorder) AnnotatedEventf(object runtime.Object, annotations map[string]string, eventType, reason, format string, args ...any) {
-	if broadcaster := r.manager.events.Load(); broadcaster != nil {
-		next := (*broadcaster).NewRecorder(r.scheme, corev1.EventSource{Component: r.manager.options.Name})
-		next.WithLogger(r.manager.logger).AnnotatedEventf(object, annotations, eventType, reason, format, args...)
+	if b := r.sender.current.Load(); b != nil {
+		b.NewRecorder(r.scheme, r.source).WithLogger(b.logger).AnnotatedEventf(object, annotations, eventType, reason, format, args...)
 	}
 }

@@ -29,14 +29,9 @@ var errShutdownTimeout = errors.New("reconciles or tasks are still running after
 // It returns all errors if an address is taken, a server or a task fails, the Lease is lost or the shutdown times out. In the
 // last two cases reconciles may still be running, although they are canceled and their writes fenced, so exit the process.
 func (m *Manager) Run(ctx context.Context) error {
-	m.mu.Lock()
-	hasRun := m.hasRun
-	m.hasRun = true
-	m.mu.Unlock()
-	if hasRun {
-		return errors.New("a manager runs only once: create another")
+	if err := m.markAsRun(); err != nil {
+		return err
 	}
-
 	m.logger = klog.FromContext(ctx)
 	m.logger.Info("Starting", "version", m.options.Version, "shard", m.options.Shard)
 	if m.options.HandleSignals {
@@ -45,12 +40,13 @@ func (m *Manager) Run(ctx context.Context) error {
 		defer stop()
 		context.AfterFunc(ctx, stop) // so that a second signal kills the process
 	}
-	defer context.AfterFunc(ctx, m.beginShutdown)()
+	stopWatchingContext := context.AfterFunc(ctx, m.beginShutdown)
+	defer stopWatchingContext()
 
 	// What is started here outlives the last reconcile, and stops in reverse order.
 	background := context.WithoutCancel(ctx)
 	stopServers := m.startServers()
-	stopEvents := m.startEvents(background)
+	stopEvents := m.events.start(background, m.Config)
 	stopElection := m.election.Start(background)
 	electedAtOnce := m.isElectedWithin(electionHeadStart)
 	m.startInformers(background)
@@ -64,6 +60,25 @@ func (m *Manager) Run(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return errors.Join(append(m.failures, err)...)
+}
+
+// markAsRun fails the second time.
+func (m *Manager) markAsRun() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.hasRun {
+		return errors.New("a manager runs only once: create another")
+	}
+	m.hasRun = true
+	return nil
+}
+
+// fail begins the shutdown, after which Run returns err.
+func (m *Manager) fail(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.failures = append(m.failures, err)
+	m.stopping.begin()
 }
 
 func (m *Manager) beginShutdown() {
@@ -94,8 +109,8 @@ func (m *Manager) startInformers(ctx context.Context) {
 	close(m.started)
 }
 
-// stopInformers stops the factories of all clusters, and waits for them. An informer waits for its event handlers, and one of
-// those must not keep the process alive, and the Lease with it.
+// stopInformers stops the factories of all clusters, and waits for them. An informer waits for its event handlers, so the wait
+// has a limit: a handler that hangs must not keep the process from releasing the Lease and exiting.
 func (m *Manager) stopInformers() error {
 	stopped := make(chan struct{})
 	go func() {
@@ -124,14 +139,14 @@ func (m *Manager) lead(electedAtOnce bool) error {
 	defer m.beginShutdown()
 	select {
 	case <-m.stopping.Done():
-		m.running.Wait() // none has begun
+		m.running.Wait() // they have not started, and return at once
 		return nil
 	case <-m.election.Elected():
 	}
 
-	m.goUntilShutdown(m.logUnusableCaches)
+	m.runAsLeader(m.logUnusableCaches)
 	if m.canary != nil {
-		m.goUntilShutdown(func(ctx context.Context) error {
+		m.runAsLeader(func(ctx context.Context) error {
 			m.canary.Run(ctx)
 			return nil
 		})
@@ -146,7 +161,8 @@ func (m *Manager) lead(electedAtOnce bool) error {
 	}
 }
 
-// activate turns a standby into the leader.
+// activate has the informers call their event handlers, and lets controllers and tasks start. With confirm, a cache can be used
+// only after a consistent read has confirmed it.
 func (m *Manager) activate(confirm bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -190,11 +206,4 @@ func (m *Manager) drain() error {
 		m.election.Abandon() // the next leader has to wait for the expiry, by when this process has exited
 		return errShutdownTimeout
 	}
-}
-
-// poll returns true as soon as condition does, or false if ctx is canceled first.
-func poll(ctx context.Context, condition func() bool) bool {
-	return wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, func(context.Context) (bool, error) {
-		return condition(), nil
-	}) == nil && ctx.Err() == nil
 }
