@@ -41,13 +41,13 @@ const (
 	atPods   = "pods"
 )
 
-// diagnosis is the verdict on an object, with its cause and advice.
+// diagnosis is the verdict on an object, with its cause and advice. The zero value means that a check has found nothing.
 type diagnosis struct {
 	Key     string
 	Verdict verdict
 	Stage   string    // that the object has reached
-	Why     string    // may quote untrusted text
-	Do      string    // never taken from a message
+	Why     string    // the cause, which may quote untrusted text
+	Do      string    // the advice, which is never taken from a message
 	Since   time.Time `json:",omitzero"`
 	Steps   []step    `json:",omitempty"` // only for a single object
 }
@@ -58,52 +58,64 @@ func (d diagnosis) sanitized() diagnosis {
 	return d
 }
 
-var defaultAdvice = map[verdict]string{
-	broken:      "See the controller's log.",
-	blocked:     "Fix the cause. The controller then continues by itself.",
-	retrying:    "The controller retries with backoff. If the error persists, fix its cause.",
-	progressing: "Give it time.",
-	converged:   "There is nothing to do.",
+// worst sorts diagnoses by the severity of their verdict and then by age, and returns at most the first n.
+func worst(all []diagnosis, n int) []diagnosis {
+	order := []verdict{broken, blocked, unknown, retrying, progressing, converged}
+	slices.SortFunc(all, func(a, b diagnosis) int {
+		worse := slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict)
+		return cmp.Or(worse, a.Since.Compare(b.Since), cmp.Compare(a.Key, b.Key))
+	})
+	return all[:min(n, len(all))]
+}
+
+// defaultAdvice is for a diagnosis without advice of its own. One with the verdict unknown always has some.
+func defaultAdvice(v verdict) string {
+	switch v {
+	case broken:
+		return "See the controller's log."
+	case blocked:
+		return "Fix the cause. The controller then continues by itself."
+	case retrying:
+		return "The controller retries with backoff. If the error persists, fix its cause."
+	case progressing:
+		return "Give it time."
+	case converged:
+		return "There is nothing to do."
+	}
+	return ""
 }
 
 // diagnose decides the verdict on an object, for both the page and the terminal. o is nil if it is not cached. live is
 // the result of queryLive, or zero.
 func (s *snapshot) diagnose(key cache.ObjectName, o metav1.Object, live diagnosis) diagnosis {
 	d := s.firstProblem(key, o, live)
-	d.Key, d.Do = key.String(), cmp.Or(d.Do, defaultAdvice[d.Verdict])
+	d.Key, d.Do = key.String(), cmp.Or(d.Do, defaultAdvice(d.Verdict))
 	return d
 }
 
 // firstProblem stops at the first stage with a problem, because later stages depend on it.
 func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object, live diagnosis) diagnosis {
-	e := s.entries[key]
-	undecodable, _ := o.(*informer.UndecodableError)
-	switch caches := s.diagnoseCaches(key); {
-	case s.standby.Verdict != "":
+	if s.standby.Verdict != "" {
 		return s.standby
-	case caches.Verdict != "":
-		return caches
-	case live.Stage == atCache:
+	}
+	if d := s.diagnoseWatches(key); d.Verdict != "" {
+		return d
+	}
+	if live.Stage == atCache {
 		return live
-	case s.external && e.Last.ConsecutiveFailures > 0:
-		return diagnoseError(e.Last, nil)
-	case s.external:
-		return diagnosis{Verdict: unknown, Stage: atWorker, Why: "no reconcile is failing, and this controller has no primary informer",
-			Do: "Check the result of its reconciles."}
-	case o == nil:
-		return diagnosis{Verdict: unknown, Stage: atCache, Why: "there is no such object",
-			Do: "kubectl get " + s.resource + " --all-namespaces"}
-	case undecodable != nil && undecodable.DeletionTimestamp == nil:
-		return diagnosis{Verdict: blocked, Stage: atCache, Why: undecodable.Error(), Do: undecodable.Fix(s.resource),
-			Since: e.Last.FailingSince}
-	case e.State == controller.Processing && time.Now().After(e.Due):
-		return diagnosis{Verdict: broken, Stage: atWorker, Why: "its reconcile ignores the deadline: " + e.Describe(),
-			Do: "Save /debug/pprof/goroutine?debug=2, which shows where it hangs, and restart the controller.", Since: e.Since}
-	case e.Last.ConsecutiveFailures > 0:
-		return diagnoseError(e.Last, status.Conditions(o))
+	}
+	e := s.entries[key]
+	if s.external {
+		return diagnoseExternalKey(e)
+	}
+	if d := s.diagnoseCachedObject(e, o); d.Verdict != "" {
+		return d
+	}
+	if d := diagnoseWorker(e, o); d.Verdict != "" {
+		return d
 	}
 	d := diagnoseStatus(e, o)
-	if d.Verdict != converged && live.Stage == atPods { // the underlying cause
+	if d.Verdict != converged && live.Stage == atPods { // a pod is the cause behind the status
 		live.Verdict = cmp.Or(live.Verdict, d.Verdict)
 		return live
 	}
@@ -117,25 +129,67 @@ func (w watch) describeError(namespace string) string {
 	return "the cache of " + w.Resource + w.location(namespace) + " is stale: " + requestURL.ReplaceAllString(w.Error, "")
 }
 
-// diagnoseCaches returns the problem of the informers that an object depends on, if any.
-func (s *snapshot) diagnoseCaches(key cache.ObjectName) diagnosis {
-	cachesObject := func(w watch) bool {
-		return w.Resource == s.resource && w.Cluster == s.cluster && (w.Namespace == "" || w.Namespace == key.Namespace)
-	}
-	if key.Namespace != "" && !s.external && !slices.ContainsFunc(s.watches, cachesObject) {
+// diagnoseWatches returns the problem of the informers that an object depends on, if any.
+func (s *snapshot) diagnoseWatches(key cache.ObjectName) diagnosis {
+	if key.Namespace != "" && !s.external && !s.watchesNamespace(key.Namespace) {
 		return diagnosis{Verdict: unknown, Stage: atWatch, Why: "this controller does not watch namespace " + key.Namespace,
 			Do: "Ask the controller of that namespace."}
 	}
 	for _, w := range s.watches {
-		switch {
-		case !w.affects(key.Namespace):
-		case w.Error != "":
-			return diagnosis{Verdict: broken, Stage: atWatch,
-				Why: w.describeError(key.Namespace),
-				Do:  "Fix the connection or the permission. The controller then continues by itself."}
-		case w.Resource == s.resource && w.Cluster == s.cluster && w.Failed[key] != "":
+		if !w.affects(key.Namespace) {
+			continue
+		}
+		if w.Error != "" {
+			return diagnosis{Verdict: broken, Stage: atWatch, Why: w.describeError(key.Namespace),
+				Do: "Fix the connection or the permission. The controller then continues by itself."}
+		}
+		if s.isOfPrimaryResource(w) && w.Failed[key] != "" {
 			return diagnosis{Verdict: broken, Stage: atCache, Why: "its changes may not be enqueued: " + w.Failed[key]}
 		}
+	}
+	return diagnosis{}
+}
+
+func (s *snapshot) isOfPrimaryResource(w watch) bool {
+	return w.Resource == s.resource && w.Cluster == s.cluster
+}
+
+func (s *snapshot) watchesNamespace(namespace string) bool {
+	return slices.ContainsFunc(s.watches, func(w watch) bool {
+		return s.isOfPrimaryResource(w) && (w.Namespace == "" || w.Namespace == namespace)
+	})
+}
+
+// diagnoseExternalKey is for a key that names no object, so that only its reconciles are known.
+func diagnoseExternalKey(e controller.Entry) diagnosis {
+	if e.Last.ConsecutiveFailures > 0 {
+		return diagnoseError(e.Last, nil)
+	}
+	return diagnosis{Verdict: unknown, Stage: atWorker, Why: "no reconcile is failing, and this controller has no primary informer",
+		Do: "Check the result of its reconciles."}
+}
+
+// diagnoseCachedObject returns a problem if the object is not in the cache, or is undecodable.
+func (s *snapshot) diagnoseCachedObject(e controller.Entry, o metav1.Object) diagnosis {
+	if o == nil {
+		return diagnosis{Verdict: unknown, Stage: atCache, Why: "there is no such object",
+			Do: "kubectl get " + s.resource + " --all-namespaces"}
+	}
+	if undecodable, ok := o.(*informer.UndecodableError); ok && undecodable.DeletionTimestamp == nil {
+		return diagnosis{Verdict: blocked, Stage: atCache, Why: undecodable.Error(), Do: undecodable.Fix(s.resource),
+			Since: e.Last.FailingSince}
+	}
+	return diagnosis{}
+}
+
+// diagnoseWorker returns a problem if the object's reconcile hangs, or its last one has failed.
+func diagnoseWorker(e controller.Entry, o metav1.Object) diagnosis {
+	if e.State == controller.Processing && time.Now().After(e.Due) {
+		return diagnosis{Verdict: broken, Stage: atWorker, Why: "its reconcile ignores the deadline: " + e.Describe(),
+			Do: "Save /debug/pprof/goroutine?debug=2, which shows where it hangs, and restart the controller.", Since: e.Since}
+	}
+	if e.Last.ConsecutiveFailures > 0 {
+		return diagnoseError(e.Last, status.Conditions(o))
 	}
 	return diagnosis{}
 }
@@ -161,25 +215,31 @@ func diagnoseError(last controller.Outcome, conditions []metav1.Condition) diagn
 func diagnoseStatus(e controller.Entry, o metav1.Object) diagnosis {
 	conditions := status.Conditions(o)
 	ready := readyCondition(conditions)
-	d := diagnosis{Verdict: blocked, Stage: atStatus, Since: ready.LastTransitionTime.Time,
+	d := diagnosis{Stage: atStatus, Since: ready.LastTransitionTime.Time,
 		Why: cmp.Or(ready.Message, ready.Reason, "Ready is "+string(ready.Status))}
 
-	active := e.State == controller.Queued || e.State == controller.Processing || e.Last.Reason != ""
-	outdated := ready.ObservedGeneration != 0 && ready.ObservedGeneration < o.GetGeneration() // some never set it
-	switch deleted := o.GetDeletionTimestamp(); {
-	case deleted != nil && !active && len(o.GetFinalizers()) > 0:
-		d.Why, d.Since = "deleted, but held by the finalizer "+strings.Join(o.GetFinalizers(), ", "), deleted.Time
+	hasReady := ready.Type != ""
+	hasWorkLeft := e.State == controller.Queued || e.State == controller.Processing || e.Last.Reason != ""
+	isOutdated := ready.ObservedGeneration != 0 && ready.ObservedGeneration < o.GetGeneration() // some controllers never set it
+	deleted := o.GetDeletionTimestamp()
+	switch {
+	case deleted != nil && !hasWorkLeft && len(o.GetFinalizers()) > 0:
+		d.Verdict, d.Since = blocked, deleted.Time
+		d.Why = "deleted, but held by the finalizer " + strings.Join(o.GetFinalizers(), ", ")
 		d.Do = "The controller that set it has to remove it. Find out why it does not."
-	case outdated, ready.Type == "" && active:
+	case isOutdated, !hasReady && hasWorkLeft:
 		d.Verdict, d.Stage = progressing, atQueue
 		d.Why = cmp.Or(e.Last.Reason, "the controller has not reported on the latest version yet")
-	case ready.Type == "":
+	case !hasReady:
 		d.Verdict, d.Why = converged, "the controller has nothing left to do"
 	case ready.Status == metav1.ConditionTrue:
 		d.Verdict = converged
 	case anyTrue(conditions, "Degraded", "Stalled"):
+		d.Verdict = blocked
 	case ready.Status == metav1.ConditionUnknown, anyTrue(conditions, "Progressing", "Reconciling"):
 		d.Verdict = progressing
+	default: // it is not Ready, and nothing is working on it
+		d.Verdict = blocked
 	}
 	return d
 }

@@ -94,14 +94,14 @@ func TestRequestsFromOtherSitesAreRejected(t *testing.T) {
 	}
 }
 
-// pipeline has the fields of /debug/pipeline that the tests read.
-type pipeline struct {
+// pageData has the fields of /debug/pipeline that the tests read.
+type pageData struct {
 	Kind     string
 	Verdicts map[verdict]int
 	Objects  []diagnosis
 }
 
-func (p pipeline) keys() (keys []string) {
+func (p pageData) keys() (keys []string) {
 	for _, d := range p.Objects {
 		keys = append(keys, d.Key)
 	}
@@ -126,7 +126,7 @@ func TestKindSelectsTheController(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			if got := getJSON[pipeline](t, handler, "/debug/pipeline?kind="+test.kind).Kind; got != test.want {
+			if got := getJSON[pageData](t, handler, "/debug/pipeline?kind="+test.kind).Kind; got != test.want {
 				t.Errorf("kind=%s selects %s, want %s", test.kind, got, test.want)
 			}
 		})
@@ -176,7 +176,7 @@ func TestPipelineListsTheWorstObjectsFirst(t *testing.T) {
 				}})
 				f.reconcile(t, "prod", "c-failing", errors.New("the database is down"))
 
-				got := getJSON[pipeline](t, f.handler, "/debug/pipeline?"+test.query)
+				got := getJSON[pageData](t, f.handler, "/debug/pipeline?"+test.query)
 
 				if diff := cmp.Diff(test.want, got.keys()); diff != "" {
 					t.Errorf("objects (-want +got):\n%s", diff)
@@ -202,7 +202,7 @@ func TestPipelineCountsAllObjectsAndListsTheWorst100(t *testing.T) {
 		}
 		f := start(t, setup{cached: cached})
 
-		got := getJSON[pipeline](t, f.handler, "/debug/pipeline")
+		got := getJSON[pageData](t, f.handler, "/debug/pipeline")
 
 		if diff := cmp.Diff(map[verdict]int{blocked: 1, converged: 600}, got.Verdicts); diff != "" {
 			t.Errorf("counts (-want +got):\n%s", diff)
@@ -222,7 +222,7 @@ func TestPipelineAgreesWithAnExplanationUntilTheObjectChanges(t *testing.T) {
 		f := start(t, setup{cached: []any{app}, live: map[string]any{webPath: app, podsPath: podList(pod("web-1", unschedulable))}})
 		checkVerdict := func(when string, want verdict) {
 			t.Helper()
-			if got := getJSON[pipeline](t, f.handler, "/debug/pipeline").Objects[0].Verdict; got != want {
+			if got := getJSON[pageData](t, f.handler, "/debug/pipeline").Objects[0].Verdict; got != want {
 				t.Errorf("%s: got the verdict %s, want %s", when, got, want)
 			}
 		}

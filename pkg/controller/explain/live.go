@@ -3,6 +3,7 @@ package explain
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -20,6 +21,11 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
+const (
+	liveTimeout    = 5 * time.Second // for all live checks of one object together
+	catchUpTimeout = 2 * time.Second // for a watch to deliver what the API server has
+)
+
 // queryLive asks the API server what the process cannot know: whether an object is outside its selectors, whether the
 // cache has missed a change, and why pods are not ready. The diagnosis is zero if none of that applies.
 func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (diagnosis, error) {
@@ -27,30 +33,27 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	if primary == nil {
 		return diagnosis{}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, liveTimeout)
 	defer cancel()
-	kube, dynamicClient, err := v.clients()
+	clients, err := v.objectClients()
 	if err != nil {
 		return diagnosis{}, err
 	}
-	live, err := dynamicClient.Resource(v.Resource).Namespace(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
+	live, err := clients.dynamic.Resource(v.Resource).Namespace(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return v.awaitVersion(ctx, key, ""), nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return diagnosis{}, err
 	}
 
 	options := primary.Options()
-	excluded := v.object(key) == nil && (options.FieldSelector != "" || !options.ShardSelector.Empty())
-	requirements, _ := labels.ParseToRequirements(options.LabelSelector) // the informer has validated it
-	for _, r := range requirements {
-		matches := r.Matches(labels.Set(live.GetLabels()))
-		if !matches && r.Key() == informer.ShardLabel {
-			return v.queryShard(ctx, live)
-		}
-		excluded = excluded || !matches
+	unmatched := unmatchedLabels(options.LabelSelector, live)
+	if slices.Contains(unmatched, informer.ShardLabel) {
+		return v.queryShard(ctx, live)
 	}
-	if excluded {
+	hasOtherSelector := options.FieldSelector != "" || !options.ShardSelector.Empty() // which are not evaluated here
+	if len(unmatched) > 0 || hasOtherSelector && v.object(key) == nil {
 		return diagnosis{Verdict: unknown, Stage: atCache, Why: "it exists, but this controller selects only some objects",
 			Do: fmt.Sprintf("Compare it with the label selector %q and the field selector %q.",
 				options.LabelSelector, options.FieldSelector)}, nil
@@ -58,38 +61,65 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	if d := v.awaitVersion(ctx, key, live.GetResourceVersion()); d.Verdict != "" {
 		return d, nil
 	}
-	if d := diagnoseStatus(controller.Entry{}, live); d.Stage != atStatus || d.Verdict == converged {
-		return diagnosis{}, nil
+	if d := diagnoseStatus(controller.Entry{}, live); d.Stage == atStatus && d.Verdict != converged {
+		return queryPods(ctx, clients.kube, live)
 	}
-	return queryPods(ctx, kube, live)
+	return diagnosis{}, nil
+}
+
+// unmatchedLabels returns the keys of those requirements of a label selector that an object does not meet.
+func unmatchedLabels(selector string, o metav1.Object) (keys []string) {
+	requirements, _ := labels.ParseToRequirements(selector) // the informer has validated it
+	for _, r := range requirements {
+		if !r.Matches(labels.Set(o.GetLabels())) {
+			keys = append(keys, r.Key())
+		}
+	}
+	return keys
 }
 
 // queryShard explains an object of another shard. The diagnosis is valid even if that shard's Lease cannot be read.
 func (v *controllerView) queryShard(ctx context.Context, live metav1.Object) (diagnosis, error) {
-	shard, labeled := live.GetLabels()[informer.ShardLabel]
-	d := diagnosis{Verdict: unknown, Stage: atCache, Why: fmt.Sprintf("it belongs to shard %q", shard),
-		Do: "Ask the leader of that shard. If there is none, start the shard or change the label " + informer.ShardLabel + "."}
-	if !labeled {
-		d.Why = "it belongs to the default shard"
-	} else if shard == "" {
+	shard, isLabeled := live.GetLabels()[informer.ShardLabel]
+	if isLabeled && shard == "" {
 		return diagnosis{Verdict: blocked, Stage: atCache, Why: "no shard selects the empty label " + informer.ShardLabel}, nil
 	}
-	if v.ShardLease == nil || v.handler.leader == nil {
+	d := diagnosis{Verdict: unknown, Stage: atCache, Why: "it belongs to the default shard",
+		Do: "Ask the leader of that shard. If there is none, start the shard or change the label " + informer.ShardLabel + "."}
+	if isLabeled {
+		d.Why = fmt.Sprintf("it belongs to shard %q", shard)
+	}
+	if v.ShardLease == nil || v.process.leader == nil {
 		return d, nil
 	}
-	key := v.ShardLease(shard)
-	lease, err := v.handler.kube.CoordinationV1().Leases(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
-	if err != nil && !apierrors.IsNotFound(err) {
+
+	holder, err := queryHolder(ctx, v.process.clients.kube, v.ShardLease(shard))
+	if err != nil {
 		return d, err
 	}
-	record := resourcelock.LeaseSpecToLeaderElectionRecord(&lease.Spec) // empty if there is no Lease
-	if record.HolderIdentity != "" && time.Since(record.RenewTime.Time).Seconds() < float64(record.LeaseDurationSeconds) {
-		d.Why, d.Do = d.Why+", whose leader is "+record.HolderIdentity, "Ask the leader of that shard."
+	if holder != "" {
+		d.Why, d.Do = d.Why+", whose leader is "+holder, "Ask the leader of that shard."
 		return d, nil
 	}
 	d.Verdict, d.Why = blocked, d.Why+", which is not running"
 	d.Do = "Start that shard, or change the label " + informer.ShardLabel + "."
 	return d, nil
+}
+
+// queryHolder returns who holds a Lease, or "" if it does not exist, was released or has expired.
+func queryHolder(ctx context.Context, kube kubernetes.Interface, key cache.ObjectName) (string, error) {
+	lease, err := kube.CoordinationV1().Leases(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	record := resourcelock.LeaseSpecToLeaderElectionRecord(&lease.Spec)
+	if time.Since(record.RenewTime.Time) >= time.Duration(record.LeaseDurationSeconds)*time.Second {
+		return "", nil
+	}
+	return record.HolderIdentity, nil
 }
 
 // awaitVersion waits until the cache has at least that resourceVersion of an object, where "" means deleted. If that
@@ -100,7 +130,7 @@ func (v *controllerView) awaitVersion(ctx context.Context, key cache.ObjectName,
 		order, err := resourceversion.CompareResourceVersion(cached, version) // fails if one is ""
 		return cached == version || err == nil && order > 0, nil
 	}
-	if wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, 2*time.Second, true, caughtUp) == nil {
+	if wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, catchUpTimeout, true, caughtUp) == nil {
 		return diagnosis{}
 	}
 	for _, i := range v.Informers {
@@ -117,9 +147,10 @@ func versionOf(o metav1.Object) string {
 	return o.GetResourceVersion()
 }
 
-// queryPods finds a pod that is not ready, if possible one that time will not help. There is no Verdict if it may.
+// queryPods finds a pod that is not ready, if possible one that is failing. If the pod may still become ready by itself, the
+// diagnosis has no Verdict, and that of the status applies.
 func queryPods(ctx context.Context, kube kubernetes.Interface, live *unstructured.Unstructured) (diagnosis, error) {
-	selector, _, _ := unstructured.NestedString(live.Object, "status", "selector")
+	selector, _, _ := unstructured.NestedString(live.Object, "status", "selector") // empty unless it is a string
 	if selector == "" {
 		return diagnosis{}, nil
 	}

@@ -14,11 +14,14 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
-// queue summarizes a work queue. It counts queued keys by priority and the others by state, and lists 20 of each.
+// maxListedKeys is how many keys of each group a summary lists.
+const maxListedKeys = 20
+
+// queue summarizes a work queue. It groups queued keys by priority, and the others by state.
 type queue struct {
 	Kind, Name string // of the resource and of the controller
 	Workers    int
-	Count      map[string]int
+	Count      map[string]int // by group
 	Entries    []controller.Entry
 	Usage      usage
 }
@@ -31,50 +34,89 @@ func (all views) queues(namespace string) (qs queues) {
 		return namespace == "" || key.Namespace == "" || key.Namespace == namespace
 	}
 	for _, v := range all {
-		entries := v.Queue.Entries()
-		q := queue{Kind: v.name(), Name: v.Queue.Name, Workers: v.Queue.Options.Workers, Count: map[string]int{}}
-		q.Usage = recentUsage(v.Queue.Recent(), entries, isShown)
-		for _, e := range entries {
-			if !isShown(e.Key) {
-				continue
-			}
-			group := string(e.State)
-			if e.State == controller.Queued {
-				group = e.Priority.String()
-			}
-			if q.Count[group]++; q.Count[group] <= 20 {
-				e.Last.Reason = status.Sanitize(e.Last.Reason)
-				q.Entries = append(q.Entries, e)
-			}
-		}
-		qs = append(qs, q)
+		qs = append(qs, v.summarizeQueue(isShown))
 	}
 	return qs
 }
 
+func (v *controllerView) summarizeQueue(isShown func(cache.ObjectName) bool) queue {
+	entries := v.Queue.Entries()
+	q := queue{Kind: v.name(), Name: v.Queue.Name, Workers: v.Queue.Options.Workers, Count: map[string]int{}}
+	q.Usage = recentUsage(v.Queue.Recent(), entries, isShown)
+	for _, e := range entries {
+		if !isShown(e.Key) {
+			continue
+		}
+		group := string(e.State)
+		if e.State == controller.Queued {
+			group = e.Priority.String()
+		}
+		q.Count[group]++
+		if q.Count[group] <= maxListedKeys {
+			e.Last.Reason = status.Sanitize(e.Last.Reason)
+			q.Entries = append(q.Entries, e)
+		}
+	}
+	return q
+}
+
+// String has, for each queue, a line of counts, a table of keys and who has used the workers.
 func (all queues) String() string {
 	var text strings.Builder
 	for _, q := range all {
-		queued := q.Count["High"] + q.Count["Normal"] + q.Count["Low"]
 		title := q.Kind
 		if slices.ContainsFunc(all, func(other queue) bool { return other.Kind == q.Kind && other.Name != q.Name }) {
 			title += " (" + q.Name + ")"
 		}
+		queued := q.Count["High"] + q.Count["Normal"] + q.Count["Low"]
 		fmt.Fprintf(&text, "%s: %d processing on %d workers, %d queued, %d delayed\n",
 			title, q.Count["Processing"], q.Workers, queued, q.Count["Delayed"])
-		table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-		for _, state := range []controller.State{controller.Processing, controller.Queued, controller.Delayed, controller.Idle} {
-			for _, e := range q.Entries {
-				if e.State == state {
-					fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", state, e.Priority,
-						status.Sanitize(e.Key.String()), e.Describe(), e.Last.Reason)
-				}
-			}
-		}
-		_ = table.Flush() // a strings.Builder never fails
-		text.WriteString(q.Usage.String() + "\n")
+		text.WriteString(q.keyTable() + q.Usage.String() + "\n")
 	}
 	return text.String()
+}
+
+func (q queue) keyTable() string {
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	for _, state := range []controller.State{controller.Processing, controller.Queued, controller.Delayed, controller.Idle} {
+		for _, e := range q.Entries {
+			if e.State == state {
+				fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", state, e.Priority, status.Sanitize(e.Key.String()), e.Describe(), e.Last.Reason)
+			}
+		}
+	}
+	_ = table.Flush() // a strings.Builder never fails
+	return text.String()
+}
+
+// competitors are the keys with which a queued key competes for the workers.
+type competitors struct {
+	running         []controller.Entry
+	ahead           int                         // queued earlier, with the same priority and namespace
+	otherNamespaces sets.Set[string]            // that have keys queued with the same priority
+	otherPriorities map[controller.Priority]int // how many keys each has queued
+}
+
+func (s *snapshot) competitorsOf(own controller.Entry) competitors {
+	c := competitors{otherNamespaces: sets.New[string](), otherPriorities: map[controller.Priority]int{}}
+	for _, e := range s.entries {
+		if e.State == controller.Processing {
+			c.running = append(c.running, e)
+		}
+		if e.State != controller.Queued {
+			continue
+		}
+		switch {
+		case e.Priority != own.Priority:
+			c.otherPriorities[e.Priority]++
+		case e.Key.Namespace != own.Key.Namespace:
+			c.otherNamespaces.Insert(e.Key.Namespace)
+		case e.Since.Before(own.Since):
+			c.ahead++
+		}
+	}
+	return c
 }
 
 // queueStep says where a key is in the queue, and for a queued one what it is waiting behind.
@@ -84,40 +126,23 @@ func (s *snapshot) queueStep(key cache.ObjectName, recent []controller.Outcome, 
 		return own.Describe()
 	}
 
-	var ahead int                               // of its own priority and namespace
-	var running []controller.Entry              // all
-	namespaces := sets.New[string]()            // the others of its own priority
-	priorities := map[controller.Priority]int{} // the keys of the others
-	for _, e := range s.entries {
-		switch {
-		case e.State == controller.Processing:
-			running = append(running, e)
-		case e.State != controller.Queued:
-		case e.Priority != own.Priority:
-			priorities[e.Priority]++
-		case e.Key.Namespace != key.Namespace:
-			namespaces.Insert(e.Key.Namespace)
-		case e.Since.Before(own.Since):
-			ahead++
-		}
-	}
-
+	c := s.competitorsOf(own)
 	lines := []string{fmt.Sprintf("%s, with priority %s (share %d)", own.Describe(), own.Priority, shares[own.Priority])}
-	if ahead > 0 {
-		lines = append(lines, "behind "+count(ahead, "key")+" of the same namespace and priority")
+	if c.ahead > 0 {
+		lines = append(lines, "behind "+count(c.ahead, "key")+" of the same namespace and priority")
 	}
-	if len(namespaces) > 0 {
-		lines = append(lines, "beside "+count(len(namespaces), "other namespace")+" of the same priority")
+	if len(c.otherNamespaces) > 0 {
+		lines = append(lines, "beside "+count(len(c.otherNamespaces), "other namespace")+" of the same priority")
 	}
 	for priority := controller.High; priority >= controller.Low; priority-- {
-		if n := priorities[priority]; n > 0 {
+		if n := c.otherPriorities[priority]; n > 0 {
 			lines = append(lines, fmt.Sprintf("beside %s with priority %s (share %d)", count(n, "key"), priority, shares[priority]))
 		}
 	}
-	if len(running) > 0 {
-		lines = append(lines, "the workers are held by "+describeRunning(running))
+	if len(c.running) > 0 {
+		lines = append(lines, "the workers are held by "+describeRunning(c.running))
 	}
-	if u := recentUsage(recent, running, func(cache.ObjectName) bool { return true }); len(u.Namespaces) > 0 {
+	if u := recentUsage(recent, c.running, func(cache.ObjectName) bool { return true }); len(u.Namespaces) > 0 {
 		top := u.Namespaces[0]
 		lines = append(lines, fmt.Sprintf("%s had %d%% of the worker time in the last %s", top.Name, top.Percent, round(u.Period)))
 	}

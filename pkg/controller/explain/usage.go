@@ -45,7 +45,8 @@ func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShow
 	byNamespace, byKey := map[string]time.Duration{}, map[string]time.Duration{}
 	add := func(key cache.ObjectName, start time.Time, duration time.Duration) {
 		beforePeriod := max(now.Sub(start)-u.Period, 0)
-		if duration -= beforePeriod; duration <= 0 {
+		duration -= beforePeriod
+		if duration <= 0 {
 			return
 		}
 		u.Total += duration

@@ -3,14 +3,13 @@ package explain
 import (
 	"cmp"
 	"errors"
-	"slices"
-	"strings"
 	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/utils/lru"
@@ -34,19 +33,56 @@ type Controller struct {
 	ShardLease func(shard string) cache.ObjectName
 }
 
+// process is what all controllers of a Handler have in common.
+type process struct {
+	leader  *leaderelection.LeaderElector // nil without leader election
+	monitor *informer.Monitor
+	clients clients // of its own cluster
+}
+
+// clients are those of one cluster.
+type clients struct {
+	kube    kubernetes.Interface
+	dynamic dynamic.Interface
+}
+
+func newClients(config *rest.Config) (clients, error) {
+	kube, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return clients{}, err
+	}
+	dynamicClient, err := dynamic.NewForConfig(config)
+	if err != nil {
+		return clients{}, err
+	}
+	return clients{kube: kube, dynamic: dynamicClient}, nil
+}
+
+// maxLiveResults is how many results of queryLive are remembered for each controller.
+const maxLiveResults = 1000
+
 // controllerView is a Controller with the state that is needed to explain its objects.
 type controllerView struct {
 	Controller
-	handler *Handler
+	process process
 
-	otherCluster sync.Once // sets the three fields below
-	kube         kubernetes.Interface
-	dynamic      dynamic.Interface
-	clientErr    error
+	// objectClients returns the clients for the cluster of the objects. Those of another cluster are built on first use.
+	objectClients func() (clients, error)
 
-	// live has recent results of queryLive, so that the page's list agrees with an explanation. The key is an
+	// liveResults has recent results of queryLive, so that the page's list agrees with an explanation. The key is an
 	// objectVersion, so a result no longer applies once its object has changed.
-	live *lru.Cache
+	liveResults *lru.Cache
+}
+
+func newControllerView(c Controller, p process) *controllerView {
+	v := &controllerView{Controller: c, process: p, liveResults: lru.New(maxLiveResults)}
+	v.objectClients = sync.OnceValues(func() (clients, error) {
+		if v.cluster() == "" {
+			return p.clients, nil
+		}
+		return newClients(c.Cluster.ClientConfig())
+	})
+	return v
 }
 
 type objectVersion struct {
@@ -54,31 +90,29 @@ type objectVersion struct {
 	version string
 }
 
+func (v *controllerView) rememberLive(key cache.ObjectName, o metav1.Object, live diagnosis) {
+	v.liveResults.Add(objectVersion{key, o.GetResourceVersion()}, live.sanitized()) // sanitizing also bounds its size
+}
+
+// rememberedLive returns what queryLive has last found for this version of an object, or zero.
+func (v *controllerView) rememberedLive(key cache.ObjectName, o metav1.Object) diagnosis {
+	if live, found := v.liveResults.Get(objectVersion{key, o.GetResourceVersion()}); found {
+		return live.(diagnosis)
+	}
+	return diagnosis{}
+}
+
 // name returns the resource, or else the name of the controller.
 func (v *controllerView) name() string {
 	return cmp.Or(v.Resource.GroupResource().String(), v.Queue.Name)
 }
 
+// cluster returns the name of the objects' cluster, which is "" for the process's own.
 func (v *controllerView) cluster() string {
 	if v.Cluster == nil {
 		return ""
 	}
 	return v.Cluster.Cluster()
-}
-
-// clients returns those for the cluster of the objects.
-func (v *controllerView) clients() (kubernetes.Interface, dynamic.Interface, error) {
-	if v.cluster() == "" {
-		return v.handler.kube, v.handler.dynamic, nil
-	}
-	v.otherCluster.Do(func() {
-		config := v.Cluster.ClientConfig()
-		var kubeErr, dynamicErr error
-		v.kube, kubeErr = kubernetes.NewForConfig(config)
-		v.dynamic, dynamicErr = dynamic.NewForConfig(config)
-		v.clientErr = cmp.Or(kubeErr, dynamicErr)
-	})
-	return v.kube, v.dynamic, v.clientErr
 }
 
 // primary returns the first informer of Resource that watches a namespace, or nil.
@@ -111,73 +145,6 @@ func (v *controllerView) object(key cache.ObjectName) metav1.Object {
 	if undecodable, ok := errors.AsType[*informer.UndecodableError](err); ok {
 		return undecodable
 	}
-	o, _ := item.(metav1.Object)
+	o, _ := item.(metav1.Object) // nil if it is not cached; after any other error, the informer's status has the cause
 	return o
-}
-
-// snapshot is the state of a controller at one moment, without its objects.
-type snapshot struct {
-	resource string
-	external bool      // its keys name no objects that it caches
-	standby  diagnosis // of all objects, while this process is not the leader
-	cluster  string
-	watches  []watch
-	others   []watch // that the controller does not require, if they are stale or of another cluster
-	entries  map[cache.ObjectName]controller.Entry
-}
-
-// watch is the status of one informer.
-type watch struct {
-	informer.Status
-	affects func(namespace string) bool
-}
-
-// location tells the cache apart from those of an object's own namespace, in the process's own cluster.
-func (w watch) location(namespace string) string {
-	var location string
-	if w.Namespace != "" && w.Namespace != namespace {
-		location += " in namespace " + w.Namespace
-	}
-	if w.Cluster != "" {
-		location += " in cluster " + w.Cluster
-	}
-	return location
-}
-
-func (v *controllerView) snapshot() *snapshot {
-	s := &snapshot{
-		resource: v.name(),
-		cluster:  v.cluster(),
-		external: v.Resource.Empty(),
-		standby:  standby(v.handler.leader),
-		entries:  map[cache.ObjectName]controller.Entry{},
-	}
-	for _, i := range v.Informers {
-		s.watches = append(s.watches, watch{Status: i.Status(), affects: i.IsNeededFor})
-	}
-	for _, i := range v.handler.monitor.Informers() {
-		if slices.Contains(v.Informers, i) {
-			continue
-		}
-		if status := i.Status(); status.Error != "" || status.Cluster != "" {
-			s.others = append(s.others, watch{Status: status, affects: i.IsNeededFor})
-		}
-	}
-	for _, e := range v.Queue.Entries() {
-		s.entries[e.Key] = e
-	}
-	return s
-}
-
-// standby is the diagnosis of all objects while this process is not the leader.
-func standby(leader *leaderelection.LeaderElector) diagnosis {
-	if leader == nil || leader.IsLeader() {
-		return diagnosis{}
-	}
-	pod, _, _ := strings.Cut(leader.GetLeader(), "_")
-	if pod == "" {
-		return diagnosis{Verdict: broken, Stage: atLeader, Why: "there is no leader", Do: "Check the log of each replica."}
-	}
-	return diagnosis{Verdict: unknown, Stage: atLeader, Why: "this process is a standby, and the leader is " + pod,
-		Do: "Ask the leader."}
 }
