@@ -17,8 +17,9 @@ func queryLeader(t *testing.T, body string) (string, error) {
 	pod := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
 	defer pod.Close()
 	var lease object
-	c := &cluster{forwarded: map[string]string{lease.String(): pod.Listener.Addr().String()}}
-	return c.query(t.Context(), "queue", nil, lease)
+	l := newLeaders(newKubectl(nil), "text")
+	l.addresses[lease.String()] = pod.Listener.Addr().String()
+	return l.query(t.Context(), lease, "queue", nil)
 }
 
 func TestQueryReplacesControlCharacters(t *testing.T) {

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+)
+
+// object has the fields that the plugin reads from any object, from a Lease and from a list.
+type object struct {
+	APIVersion, Kind string
+	Metadata         struct {
+		Namespace, Name string
+		Labels          map[string]string
+	}
+	Spec   struct{ HolderIdentity string }
+	Status struct {
+		Conditions []struct{ Type, Status, Message string }
+	}
+	Items []object
+}
+
+func (o object) String() string { return path.Join(o.Metadata.Namespace, o.Metadata.Name) }
+
+// kubectl runs the program of that name.
+type kubectl struct {
+	flags     []string                 // for every invocation
+	discovery map[string][]apiResource // by the URI of a group version
+}
+
+type apiResource struct{ Name, Kind string }
+
+func newKubectl(flags []string) *kubectl {
+	return &kubectl{flags: flags, discovery: map[string][]apiResource{}}
+}
+
+func (k *kubectl) command(ctx context.Context, verb string, args ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, "kubectl", slices.Concat([]string{verb}, k.flags, args)...)
+}
+
+// get runs "kubectl get". An empty namespace is that of the current context.
+func (k *kubectl) get(ctx context.Context, namespace string, allNamespaces bool, args ...string) ([]object, error) {
+	flags := []string{"--output=json", "--namespace=" + namespace, fmt.Sprint("--all-namespaces=", allNamespaces)}
+	out, err := k.command(ctx, "get", append(flags, args...)...).Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return nil, fmt.Errorf("kubectl get: %s", strings.TrimSpace(string(exit.Stderr)))
+	}
+	if err != nil {
+		return nil, err
+	}
+	var o object
+	_ = json.Unmarshal(out, &o) // it skips fields of an unexpected type, and a malformed object needs explaining most
+	if o.Kind == "List" {
+		return o.Items, nil
+	}
+	return []object{o}, nil
+}
+
+// resourceOf looks up the API group and the plural name of an object's kind.
+func (k *kubectl) resourceOf(ctx context.Context, o object) (group, resource string, err error) {
+	group, _, hasGroup := strings.Cut(o.APIVersion, "/")
+	uri := "/apis/" + o.APIVersion
+	if !hasGroup {
+		group, uri = "", "/api/v1"
+	}
+	resources, err := k.discover(ctx, uri)
+	for _, r := range resources {
+		if r.Kind == o.Kind && !strings.Contains(r.Name, "/") { // a subresource can have the same kind
+			return group, r.Name, nil
+		}
+	}
+	return "", "", errors.Join(fmt.Errorf("cannot discover %s at %s", o.Kind, uri), err)
+}
+
+// discover returns the resources of a group version, and remembers them.
+func (k *kubectl) discover(ctx context.Context, uri string) ([]apiResource, error) {
+	if resources, found := k.discovery[uri]; found {
+		return resources, nil
+	}
+	out, err := k.command(ctx, "get", "--raw="+uri).Output()
+	if err != nil {
+		return nil, err
+	}
+	var list struct{ Resources []apiResource }
+	if err := json.Unmarshal(out, &list); err != nil {
+		return nil, err
+	}
+	k.discovery[uri] = list.Resources
+	return list.Resources, nil
+}
