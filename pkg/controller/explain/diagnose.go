@@ -74,7 +74,7 @@ func defaultAdvice(v verdict) string {
 	case broken:
 		return "See the controller's log."
 	case blocked:
-		return "Fix the cause. The controller then continues by itself."
+		return "Create or correct what the message names, or change the object's spec. The controller then continues by itself."
 	case retrying:
 		return "The controller retries with backoff. If the error persists, fix its cause."
 	case progressing:

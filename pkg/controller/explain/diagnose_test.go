@@ -20,7 +20,7 @@ import (
 const (
 	doNothing  = "There is nothing to do."
 	doWait     = "Give it time."
-	doFixCause = "Fix the cause. The controller then continues by itself."
+	doFixCause = "Create or correct what the message names, or change the object's spec. The controller then continues by itself."
 	doReadLog  = "See the controller's log."
 )
 

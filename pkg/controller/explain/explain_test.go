@@ -330,7 +330,7 @@ func TestExplainObjectOfAnotherShard(t *testing.T) {
 			want: diagnosis{
 				Verdict: blocked, Stage: atCache,
 				Why: "no shard selects the empty label " + informer.ShardLabel,
-				Do:  doFixCause,
+				Do:  "Remove that label, or set it to the name of a shard.",
 			},
 		},
 	}
@@ -427,7 +427,7 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 • status      Ready has been False for 0s
 ? API server  list pods: access denied
 
-→ Fix the cause. The controller then continues by itself.
+→ Create or correct what the message names, or change the object's spec. The controller then continues by itself.
 `,
 		},
 	}

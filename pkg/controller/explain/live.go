@@ -82,7 +82,8 @@ func unmatchedLabels(selector string, o metav1.Object) (keys []string) {
 func (v *controllerView) queryShard(ctx context.Context, live metav1.Object) (diagnosis, error) {
 	shard, isLabeled := live.GetLabels()[informer.ShardLabel]
 	if isLabeled && shard == "" {
-		return diagnosis{Verdict: blocked, Stage: atCache, Why: "no shard selects the empty label " + informer.ShardLabel}, nil
+		return diagnosis{Verdict: blocked, Stage: atCache, Why: "no shard selects the empty label " + informer.ShardLabel,
+			Do: "Remove that label, or set it to the name of a shard."}, nil
 	}
 	d := diagnosis{Verdict: unknown, Stage: atCache, Why: "it belongs to the default shard",
 		Do: "Ask the leader of that shard. If there is none, start the shard or change the label " + informer.ShardLabel + "."}
