@@ -129,6 +129,16 @@ func (w watch) describeError(namespace string) string {
 	return "the cache of " + w.Resource + w.location(namespace) + " is stale: " + requestURL.ReplaceAllString(w.Error, "")
 }
 
+// advice is for a stale cache. If the process's own API server hangs, the leader loses its Lease. If that of another cluster does,
+// the only sign is an error about its watches, so the advice has to name that possibility.
+func (w watch) advice() string {
+	if w.Cluster == "" {
+		return "Fix the connection or the permission. The controller then continues by itself."
+	}
+	return "Check that the API server of cluster " + w.Cluster + " responds, and accepts the controller's credentials. " +
+		"While it does not, no change arrives from it, not even by a relist."
+}
+
 // diagnoseWatches returns the problem of the informers that an object depends on, if any.
 func (s *snapshot) diagnoseWatches(key cache.ObjectName) diagnosis {
 	if key.Namespace != "" && !s.external && !s.watchesNamespace(key.Namespace) {
@@ -140,8 +150,7 @@ func (s *snapshot) diagnoseWatches(key cache.ObjectName) diagnosis {
 			continue
 		}
 		if w.Error != "" {
-			return diagnosis{Verdict: broken, Stage: atWatch, Why: w.describeError(key.Namespace),
-				Do: "Fix the connection or the permission. The controller then continues by itself."}
+			return diagnosis{Verdict: broken, Stage: atWatch, Why: w.describeError(key.Namespace), Do: w.advice()}
 		}
 		if s.isOfPrimaryResource(w) && w.Failed[key] != "" {
 			return diagnosis{Verdict: broken, Stage: atCache, Why: "its changes may not be enqueued: " + w.Failed[key]}

@@ -398,6 +398,29 @@ func TestClusterThatGoesDownIsReportedByName(t *testing.T) {
 	})
 }
 
+func TestExplainPointsToAClusterThatIsFrozen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		eastServer := newAPIServer()
+		eastServer.put(t, "webapps", webApp("prod", "web"))
+		r := newReplica(t, newAPIServer())
+		east, err := r.AddCluster(t.Context(), "east", clusterConfig(eastServer))
+		checkError(t, "AddCluster", err, "")
+		r.mustAdd("webapp", controller.Options{}, func(scope *informer.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+			return reconcileWebApps(succeed)(scope.In(east), queue)
+		})
+		r.start()
+
+		all := func(request) bool { return true }
+		eastServer.hang(all)
+		eastServer.reject(all) // silences the watches that are open
+
+		const path = "/debug/explain?key=prod/web"
+		r.checkBody(debugAddress, path, "? API server  cluster east: no response within 5s", true)
+		advance(2 * time.Minute)
+		r.checkBody(debugAddress, path, "→ Check that the API server of cluster east responds", true)
+	})
+}
+
 // A reconcile may outlast its cluster, and nothing would close a connection that it opens then.
 func TestRemovedClusterKeepsNoLateConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
