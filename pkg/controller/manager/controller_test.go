@@ -418,6 +418,7 @@ func TestExplainPointsToAClusterThatIsFrozen(t *testing.T) {
 		r.checkBody(debugAddress, path, "? API server  cluster east: no response within 5s", true)
 		advance(2 * time.Minute)
 		r.checkBody(debugAddress, path, "→ Check that the API server of cluster east responds", true)
+		r.checkBody(debugAddress, path, "? elsewhere", false) // the informer of other shards has the same error
 	})
 }
 
