@@ -20,14 +20,15 @@ archive -C "$out/image" blobs index.json oci-layout >"$out/image.tar"
 go tool -modfile=hack/tools/go.mod kustomize build manifests |
   sed "s|registry.example/steadwatch/controller|$image|" >"$out/install.yaml"
 
-# A packaged chart is a tar file of its directory.
+# A packaged chart is a tar file of its directory, without what .helmignore lists. "helm package" is not needed for that.
 chart=$out/steadwatch
-repository=${image%:*@*}
+repository=${image%:*@*} # the image is REPOSITORY:TAG@DIGEST
+tag_and_digest=${image#"$repository":}
 cp -r manifests "$chart"
 cp LICENSE "$chart"
 sed -i "s/0\.0\.0-dev.*/${VERSION#v}/" "$chart/Chart.yaml"
-sed -i "s|repository: \"\"|repository: $repository|; s|tag: \"\"|tag: ${image#"$repository":}|" "$chart/values.yaml"
-archive -C "$out" steadwatch | gzip --no-name >"$chart-${VERSION#v}.tgz"
+sed -i "s|repository: \"\"|repository: $repository|; s|tag: \"\"|tag: $tag_and_digest|" "$chart/values.yaml"
+archive --exclude-from=manifests/.helmignore -C "$out" steadwatch | gzip --no-name >"$chart-${VERSION#v}.tgz"
 
 rm -r "$out/image" "$chart"
 (cd "$out" && sha256sum -- * >SHA256SUMS && cat SHA256SUMS)

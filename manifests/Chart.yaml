@@ -1,4 +1,6 @@
-# The chart shares this directory with the kustomizations because Helm cannot read files outside a chart.
+# The chart is in this directory because it includes the CRDs, the alert rules and the dashboard, and Helm cannot read
+# files outside a chart. Its templates give the same objects as the kustomizations, so change both.
+# TestChartMatchesKustomize in hack/system compares them.
 apiVersion: v2
 name: steadwatch
 description: The WebApp and ApplicationRoute controllers

@@ -15,6 +15,9 @@ shards: []
 # Additional controller flags, for example [--workers=8, --leader-elect-lease-duration=90s, --default-gateway=gateways/public].
 flags: []
 
+# How long a terminating pod waits for running reconciles. Its termination grace period is 15 seconds longer.
+shutdownTimeoutSeconds: 30
+
 # Pods per Deployment: one leader, the others standbys.
 replicas: 2
 

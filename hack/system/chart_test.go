@@ -1,8 +1,11 @@
 package system
 
 import (
+	"bytes"
+	"io/fs"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -31,10 +34,15 @@ func comparableObjects(t *testing.T, manifests []byte) map[string]any {
 		if err := yaml.UnmarshalStrict([]byte(document), &o.Object); err != nil {
 			t.Fatal(err)
 		}
-		unstructured.RemoveNestedField(o.Object, "metadata", "annotations", "helm.sh/resource-policy")
-		if o.Object != nil && o.GetKind() != "Namespace" {
-			objects[o.GetKind()+" "+o.GetNamespace()+"/"+o.GetName()] = o.Object
+		if o.Object == nil || o.GetKind() == "Namespace" {
+			continue
 		}
+		unstructured.RemoveNestedField(o.Object, "metadata", "annotations", "helm.sh/resource-policy")
+		key := o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
+		if objects[key] != nil {
+			t.Errorf("got %s twice, want it once", key)
+		}
+		objects[key] = o.Object
 	}
 	if len(objects) == 0 {
 		t.Fatalf("got no objects in %q, want some", manifests)
@@ -42,10 +50,15 @@ func comparableObjects(t *testing.T, manifests []byte) map[string]any {
 	return objects
 }
 
+// The chart's templates and the kustomizations are written separately. This test keeps them from drifting apart.
 func TestChartMatchesKustomize(t *testing.T) {
 	t.Parallel()
 	helm := tool(t, "helm")
 	stdout(t, exec.Command(helm, "lint", "--strict", chart, chartImage))
+	components, err := fs.Glob(os.DirFS("../.."), "manifests/components/*") // so that a new one needs a value in the chart
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, x := range map[string]struct{ values, kustomization string }{
 		"defaults":   {"{}", "resources: [manifests]"},
 		"namespaces": {"namespaces: [team-a, team-b]", "resources: [manifests/namespaced]"},
@@ -56,44 +69,56 @@ networkPolicy: {enabled: true}
 flowSchema: {enabled: true}
 rbac: {tlsSecrets: true, routeEditors: true}`, `
 resources: [manifests, manifests/shard, manifests/monitoring]
-components:
-- manifests/components/flow-schema
-- manifests/components/network-policy
-- manifests/components/route-editors
-- manifests/components/tls-secrets`},
+components: [` + strings.Join(components, ", ") + `]`},
+		"a shard in namespaces": {"{shards: [blue], namespaces: [team-a, team-b]}", `
+resources: [manifests/namespaced, manifests/shard]
+patches:
+- target: {kind: Deployment, name: steadwatch-shard-blue}
+  patch: |
+    - {op: add, path: /spec/template/spec/containers/0/args/-, value: "--namespaces=team-a,team-b"}`},
+		"labels for monitoring": {"monitoring: {enabled: true, labels: {release: stack}}", `
+resources: [manifests, manifests/monitoring]
+patches:
+- target: {kind: PodMonitor|PrometheusRule|ConfigMap}
+  patch: "{kind: any, metadata: {name: any, labels: {release: stack}}}"`},
 		"workload": {`
 replicas: 3
-flags: [--leader-elect-lease-duration=90s]
+shutdownTimeoutSeconds: 60
+flags: [--leader-elect-lease-duration=90s, --debug-bind-address=127.0.0.1:9000, -v=2]
 resources: {limits: {memory: 1Gi}}
+imagePullSecrets: [{name: registry}]
+priorityClassName: high
 nodeSelector: {pool: system}
 tolerations: [{operator: Exists}]
+affinity: {nodeAffinity: {}}
 topologyKey: zone`, `
 resources: [manifests]
 patches:
 - target: {kind: Deployment}
   patch: |
     - {op: add, path: /spec/replicas, value: 3}
-    - {op: add, path: /spec/template/spec/containers/0/args/-, value: --leader-elect-lease-duration=90s}
+    - {op: add, path: /spec/template/spec/terminationGracePeriodSeconds, value: 75}
+    - op: add
+      path: /spec/template/spec/containers/0/args
+      value: [--shutdown-timeout=60s, --leader-elect-lease-duration=90s, "--debug-bind-address=127.0.0.1:9000", -v=2]
     - {op: add, path: /spec/template/spec/containers/0/resources/limits/memory, value: 1Gi}
+    - {op: add, path: /spec/template/spec/imagePullSecrets, value: [{name: registry}]}
+    - {op: add, path: /spec/template/spec/priorityClassName, value: high}
     - {op: add, path: /spec/template/spec/nodeSelector, value: {pool: system}}
     - {op: add, path: /spec/template/spec/tolerations, value: [{operator: Exists}]}
-    - {op: add, path: /spec/template/spec/topologySpreadConstraints/0/topologyKey, value: zone}`},
+    - {op: add, path: /spec/template/spec/affinity, value: {nodeAffinity: {}}}
+    - {op: replace, path: /spec/template/spec/topologySpreadConstraints/0/topologyKey, value: zone}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			render := func(namespace string) []byte {
-				template := exec.Command(helm, "template", chart, chartImage, "--namespace", namespace, "--values=-")
-				template.Stdin = strings.NewReader(x.values)
-				return stdout(t, template)
-			}
+			// The release is in another namespace than kustomize's. Its name is a number unless a template quotes it.
+			template := exec.Command(helm, "template", chart, chartImage, "--namespace=123", "--values=-")
+			template.Stdin = strings.NewReader(x.values)
+			got := stdout(t, template)
 			want := kustomize(t, x.kustomization+"\nimages: [{name: registry.example/steadwatch/controller, newTag: v1}]")
-			if diff := cmp.Diff(comparableObjects(t, want), comparableObjects(t, render("steadwatch-system"))); diff != "" {
+			want = bytes.ReplaceAll(want, []byte("steadwatch-system"), []byte(`"123"`))
+			if diff := cmp.Diff(comparableObjects(t, want), comparableObjects(t, got)); diff != "" {
 				t.Errorf("the objects differ (-kustomize +helm):\n%s", diff)
-			}
-			for line := range strings.Lines(string(render("platform"))) {
-				if strings.Contains(line, "steadwatch-system") {
-					t.Errorf("got %q in a release in the namespace platform, want no reference to steadwatch-system", line)
-				}
 			}
 		})
 	}
@@ -111,12 +136,14 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		"resources.limits.memory=1GB": "memory",
 		"image.repository=a.b/c:v1":   "repository",
 		"image.tag=":                  "make image",
+		"shutdownTimeoutSeconds=0":    "shutdownTimeoutSeconds",
 		"flags={--shard=a}":           "set the value shards instead",
 	} {
 		t.Run(value, func(t *testing.T) {
 			out, err := exec.Command(helm, "template", chart, chartImage, "--set", value).CombinedOutput()
-			if err == nil || !strings.Contains(string(out), want) || strings.Count(string(out), "\n- ") > 1 {
-				t.Errorf("got %v: %.500s\nwant one error with %q", err, out, want)
+			schemaErrors := strings.Count(string(out), "\n- ") // Helm prints them as a list
+			if err == nil || !regexp.MustCompile(want).Match(out) || schemaErrors > 1 {
+				t.Errorf("got %v: %.500s\nwant one error that matches %q", err, out, want)
 			}
 		})
 	}

@@ -1,5 +1,5 @@
-# What the controller may do, and what users of its APIs may. hack/system/install_test.go runs the controller with no
-# more rights than these.
+# The permissions of the controller, and of the users of its APIs. hack/system/install_test.go runs the controller with
+# no others.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -13,7 +13,7 @@ rules:
 - apiGroups: [platform.tejo.dev, networking.tejo.dev]
   resources: [webapps, applicationroutes]
   verbs: [get, list, watch]
-# The finalizer. No spec is ever written.
+# To add and remove the finalizer. The controller never writes a spec.
 - apiGroups: [platform.tejo.dev]
   resources: [webapps]
   verbs: [patch]
@@ -24,8 +24,8 @@ rules:
 - apiGroups: [platform.tejo.dev, networking.tejo.dev]
   resources: [webapps/finalizers, applicationroutes/finalizers]
   verbs: [update]
-# The children. The controller deletes only the ListenerSet of a route that has no tlsSecret any more. But the same
-# admission plugin lets nobody without delete change an owner reference, which adopting an orphan does.
+# The children. The controller deletes only the ListenerSet of a route that no longer has a tlsSecret. But adopting an
+# orphan changes its owner references, and for that the same admission plugin requires the permission to delete it.
 - apiGroups: ["", apps, gateway.networking.k8s.io]
   resources: [services, deployments, httproutes, listenersets]
   verbs: [get, list, watch, create, patch, delete]

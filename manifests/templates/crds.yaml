@@ -1,8 +1,8 @@
 {{- /*
-The CRDs are templates because Helm never upgrades those in crds/. They are kept on uninstall because deleting a CRD
-deletes all of its objects, and the applications with them.
+The generated CRDs of crd/, with one more annotation. It keeps them on uninstall, because deleting a CRD deletes all of
+its objects, and the applications with them. They are not in Helm's own directory crds/, which Helm never upgrades.
 */}}
-{{- range $path, $_ := .Files.Glob "crd/*_*.yaml" }}
+{{- range $path, $_ := .Files.Glob "crd/*.tejo.dev_*.yaml" }}
 {{- $crd := $.Files.Get $path | fromYaml }}
 {{- $_ := set $crd.metadata.annotations "helm.sh/resource-policy" "keep" }}
 ---

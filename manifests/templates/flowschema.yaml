@@ -1,3 +1,26 @@
 {{- if .Values.flowSchema.enabled }}
-{{ .Files.Get "components/flow-schema/flowschema.yaml" | replace "steadwatch-system" (quote .Release.Namespace) }}
+# Sends the requests for the Leases, those of shards included, to the priority level that Kubernetes reserves for leader
+# election. All other requests stay where they are.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  name: steadwatch-leases
+spec:
+  priorityLevelConfiguration:
+    name: leader-election
+  matchingPrecedence: 250 # after those for the Leases of Kubernetes' own components, at 100 and 200
+  distinguisherMethod:
+    type: ByUser
+  rules:
+  - subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: steadwatch
+        namespace: {{ .Release.Namespace | quote }}
+    resourceRules:
+    - apiGroups: [coordination.k8s.io]
+      resources: [leases]
+      verbs: [get, list, watch, create, update]
+      namespaces:
+      - {{ .Release.Namespace | quote }}
 {{- end }}

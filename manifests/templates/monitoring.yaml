@@ -1,20 +1,42 @@
 {{- if .Values.monitoring.enabled }}
-{{- range list "monitoring/podmonitor.yaml" "monitoring/prometheusrule.yaml" }}
-{{- $object := $.Files.Get . | fromYaml }}
-{{- $_ := set $object.metadata "namespace" $.Release.Namespace }}
-{{- with $.Values.monitoring.labels }}
-{{- $_ := set $object.metadata "labels" . }}
-{{- end }}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: steadwatch
+  namespace: {{ .Release.Namespace | quote }}
+  {{- with .Values.monitoring.labels }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/part-of: steadwatch
+  podMetricsEndpoints:
+  - port: metrics
 ---
-{{ toYaml $object }}
-{{- end }}
+{{- $alerts := .Files.Get "monitoring/prometheusrule.yaml" | fromYaml }}
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: steadwatch
+  namespace: {{ .Release.Namespace | quote }}
+  {{- with .Values.monitoring.labels }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  {{- toYaml $alerts.spec | nindent 2 }}
 ---
+{{- /* Grafana's sidecar looks for the label grafana_dashboard. monitoring.labels can give it another value. */}}
+{{- $labels := mergeOverwrite (dict "grafana_dashboard" "1") (.Values.monitoring.labels | default dict) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: steadwatch-dashboard
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{ merge (dict) (default (dict) .Values.monitoring.labels) (dict "grafana_dashboard" "1") | toJson }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- toYaml $labels | nindent 4 }}
 data:
   steadwatch.json: {{ .Files.Get "monitoring/dashboard.json" | toJson }}
 {{- end }}

@@ -1,0 +1,35 @@
+# Kubernetes adds these to its own ClusterRoles view, edit and admin.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: steadwatch-view
+  labels:
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+- apiGroups: [platform.tejo.dev, networking.tejo.dev]
+  resources: [webapps, webapps/scale, applicationroutes]
+  verbs: [get, list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: steadwatch-edit
+  labels:
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+rules:
+- apiGroups: [platform.tejo.dev] # ApplicationRoutes are opt-in: see the value rbac.routeEditors
+  resources: [webapps, webapps/scale]
+  verbs: [create, update, patch, delete, deletecollection]
+{{- if .Values.rbac.routeEditors }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: steadwatch-edit-routes
+  labels:
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+rules:
+- apiGroups: [networking.tejo.dev]
+  resources: [applicationroutes]
+  verbs: [create, update, patch, delete, deletecollection]
+{{- end }}
