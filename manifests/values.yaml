@@ -13,6 +13,7 @@ namespaces: []
 shards: []
 
 # Additional controller flags, for example [--workers=8, --leader-elect-lease-duration=90s, --default-gateway=gateways/public].
+# The chart refuses those that would break it, such as --leader-elect=false or other ports for the probes and the metrics.
 flags: []
 
 # How long a terminating pod waits for running reconciles. Its termination grace period is 15 seconds longer.

@@ -137,7 +137,20 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		"image.repository=a.b/c:v1":   "repository",
 		"image.tag=":                  "make image",
 		"shutdownTimeoutSeconds=0":    "shutdownTimeoutSeconds",
-		"flags={--shard=a}":           "set the value shards instead",
+
+		"flags={--namespaces=a}":                      "flags: --namespaces=a .*: set the value namespaces instead",
+		"flags={--shard=a}":                           "flags: --shard=a .*: set the value shards instead",
+		"flags={--tls-secrets}":                       "flags: --tls-secrets .*: set the value rbac.tlsSecrets instead",
+		"flags={--shutdown-timeout=2m}":               "flags: --shutdown-timeout=2m .*: set the value shutdownTimeoutSeconds instead",
+		"flags={--workers=8,--leader-elect=false}":    "flags: --leader-elect=false .*: remove it",
+		"flags={-leader-elect=0}":                     "flags: -leader-elect=0 .*: remove it",
+		"flags={--leader-election-namespace=a}":       "flags: --leader-election-namespace=a .*: use helm's --namespace instead",
+		"flags={--health-probe-bind-address=:9000}":   "flags: --health-probe-bind-address=:9000 .*: remove it",
+		"flags={--metrics-bind-address=:9000}":        "flags: --metrics-bind-address=:9000 .*: remove it",
+		"flags={--debug-bind-address=127.0.0.1:8080}": "flags: --debug-bind-address=127.0.0.1:8080 .*: choose another",
+		"flags={--kubeconfig=/a}":                     "flags: --kubeconfig=/a .*: remove it",
+		"flags={--version}":                           "flags: --version .*: remove it",
+		"flags={--workers 8}":                         `flags: "--workers 8" .*: write --NAME=VALUE`,
 	} {
 		t.Run(value, func(t *testing.T) {
 			out, err := exec.Command(helm, "template", chart, chartImage, "--set", value).CombinedOutput()

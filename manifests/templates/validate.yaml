@@ -1,17 +1,36 @@
 {{- /* Checks for which values.schema.json could not give a helpful message. This file renders nothing. */}}
 {{- if not (and .Values.image.repository .Values.image.tag) }}
-{{- fail "image.repository and image.tag are required: push an image with \"make image IMAGE=REPOSITORY:TAG\"" }}
-{{- end }}
-
-{{- $values := dict "namespaces" "namespaces" "shard" "shards" "tls-secrets" "rbac.tlsSecrets" }}
-{{- range $flag := .Values.flags }}
-{{- with regexFind "[a-z][a-z-]*" $flag | get $values }}
-{{- fail (printf "flags: %s needs matching RBAC rules: set the value %s instead" $flag .) }}
-{{- end }}
+  {{- fail "image.repository and image.tag are required: push an image with \"make image IMAGE=REPOSITORY:TAG\"" }}
 {{- end }}
 
 {{- range .Values.shards }}
-{{- if hasSuffix "-canary" . }}
-{{- fail (printf "shards: %q must not end in -canary, which is reserved for the names of canary Leases" .) }}
+  {{- if hasSuffix "-canary" . }}
+    {{- fail (printf "shards: %q must not end in -canary, which is reserved for the names of canary Leases" .) }}
+  {{- end }}
 {{- end }}
+
+{{- /* The flags that would break the installation, each with the reason and the way out. */}}
+{{- $refused := dict
+  "namespaces"                "needs matching RBAC rules: set the value namespaces instead"
+  "shard"                     "needs matching RBAC rules: set the value shards instead"
+  "tls-secrets"               "needs matching RBAC rules: set the value rbac.tlsSecrets instead"
+  "shutdown-timeout"          "needs a matching grace period of the pod: set the value shutdownTimeoutSeconds instead"
+  "leader-elect"              "cannot be set, because even one replica has two pods during a rollout, and only one may write: remove it"
+  "leader-election-namespace" "cannot be set, because the Role for the Leases is in the release's namespace: use helm's --namespace instead"
+  "health-probe-bind-address" "cannot be set, because the pod's probes use port 8081: remove it"
+  "metrics-bind-address"      "cannot be set, because the PodMonitor and the NetworkPolicy use port 8080: remove it"
+  "kubeconfig"                "cannot be set, because the pod mounts no such file and uses its ServiceAccount: remove it"
+  "version"                   "would make the controller exit at once: remove it"
+  "help"                      "would make the controller exit at once: remove it"
+  "h"                         "would make the controller exit at once: remove it"
+}}
+{{- range $flag := .Values.flags }}
+  {{- $name := $flag | splitList "=" | first | trimAll "-" }}
+  {{- if hasKey $refused $name }}
+    {{- fail (printf "flags: %s %s" $flag (get $refused $name)) }}
+  {{- else if not (regexMatch "^--?[a-z][a-z-]*=" $flag) }}
+    {{- fail (printf "flags: %q is not a flag with its value: write --NAME=VALUE, such as --workers=8" $flag) }}
+  {{- else if and (eq $name "debug-bind-address") (regexMatch ":808[01]$" $flag) }}
+    {{- fail (printf "flags: %s takes the port of the metrics or the probes: choose another, such as 8082" $flag) }}
+  {{- end }}
 {{- end }}
