@@ -3,14 +3,13 @@ module example.com/platform
 go 1.26.0
 
 require (
+	github.com/prometheus/client_golang v1.24.0
 	github.com/steadwatch/steadwatch v0.0.0
 	k8s.io/api v0.37.4
 	k8s.io/apimachinery v0.37.4
 	k8s.io/client-go v0.37.4
 	k8s.io/klog/v2 v2.140.0
 )
-
-require github.com/prometheus/client_golang v1.24.0
 
 require (
 	github.com/beorn7/perks v1.0.1 // indirect
