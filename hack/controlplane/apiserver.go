@@ -20,8 +20,8 @@ import (
 	"k8s.io/client-go/util/keyutil"
 )
 
-// makeCredentials writes the files by which the API server and its clients know
-// each other.
+// makeCredentials chooses the API server's address, and writes its certificate,
+// its keys, and the administrator's token and kubeconfig.
 func (c *ControlPlane) makeCredentials() error {
 	port, err := FreePort()
 	if err != nil {
@@ -86,7 +86,7 @@ func (c *ControlPlane) newAPIServer(port, etcdURL string) *process {
 		"--service-account-key-file=" + c.file("service-accounts.key"),
 		// Endpoints cannot have a loopback address.
 		"--endpoint-reconciler-type=none",
-		// It refuses Pods until a controller has made their service account.
+		// That plugin refuses Pods until a controller has created their service account.
 		"--disable-admission-plugins=ServiceAccount",
 	}
 	return c.newProcess("kube-apiserver", ready, append(args, c.config.ExtraAPIServerArgs...)...)

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/util/yaml"
@@ -23,11 +24,14 @@ import (
 	"k8s.io/client-go/restmapper"
 )
 
-// ApplyFile is Apply for a file, or for all files *.yaml of a folder.
+// ApplyFile is Apply for a file, or for all files *.yaml of a folder except for
+// kustomization.yaml.
 func (c *ControlPlane) ApplyFile(ctx context.Context, path string) error {
 	files := []string{path}
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		files, _ = filepath.Glob(filepath.Join(path, "*.yaml"))
+	if info, err := os.Stat(path); err == nil && info.IsDir() { // ReadFile reports a missing file
+		if files, err = filepath.Glob(filepath.Join(path, "*.yaml")); err != nil {
+			return err
+		}
 	}
 	for _, file := range files {
 		if filepath.Base(file) == "kustomization.yaml" {
@@ -45,19 +49,19 @@ func (c *ControlPlane) ApplyFile(ctx context.Context, path string) error {
 }
 
 // Apply does what "kubectl apply --server-side --force-conflicts" does with YAML
-// documents. The resources of a CustomResourceDefinition are served afterwards.
+// documents. It waits until the resource of a CustomResourceDefinition is served.
 func (c *ControlPlane) Apply(ctx context.Context, documents []byte) error {
 	client, err := dynamic.NewForConfig(c.admin)
 	if err != nil {
 		return err
 	}
-	known, err := discovery.NewDiscoveryClientForConfig(c.admin)
+	discoveryClient, err := discovery.NewDiscoveryClientForConfig(c.admin)
 	if err != nil {
 		return err
 	}
 	a := &applier{
 		client: client,
-		mapper: restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(known)),
+		mapper: restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(discoveryClient)),
 	}
 	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(documents), 4096)
 	for {
@@ -118,19 +122,34 @@ func (a *applier) resource(gvk schema.GroupVersionKind, namespace string) (dynam
 	return a.client.Resource(mapping.Resource).Namespace(namespace), nil
 }
 
+// customResourceDefinition has the fields that waitUntilServed needs. The real
+// type is in k8s.io/apiextensions-apiserver, which this module must not import.
+type customResourceDefinition struct {
+	Spec struct {
+		Group string `json:"group"`
+		Names struct {
+			Kind string `json:"kind"`
+		} `json:"names"`
+		Versions []struct {
+			Name   string `json:"name"`
+			Served bool   `json:"served"`
+		} `json:"versions"`
+	} `json:"spec"`
+}
+
+// waitUntilServed waits until each served version of a CRD can be listed.
 func (a *applier) waitUntilServed(ctx context.Context, crd *unstructured.Unstructured) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	group, _, _ := unstructured.NestedString(crd.Object, "spec", "group")
-	kind, _, _ := unstructured.NestedString(crd.Object, "spec", "names", "kind")
-	versions, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
-	for _, v := range versions {
-		version, _ := v.(map[string]any)
-		if served, _ := version["served"].(bool); !served {
+	var definition customResourceDefinition
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(crd.Object, &definition); err != nil {
+		return err
+	}
+	for _, version := range definition.Spec.Versions {
+		if !version.Served {
 			continue
 		}
-		name, _ := version["name"].(string)
-		gvk := schema.GroupVersionKind{Group: group, Version: name, Kind: kind}
+		gvk := schema.GroupVersionKind{Group: definition.Spec.Group, Version: version.Name, Kind: definition.Spec.Names.Kind}
 		var last error
 		err := wait.PollUntilContextCancel(ctx, 50*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 			a.mapper.Reset()

@@ -17,14 +17,14 @@ import (
 var ErrNoBinaries = errors.New("the control plane has not been built")
 
 var (
-	minimal = []string{"etcd", "kube-apiserver"}
-	full    = append(minimal, "kube-controller-manager", "kube-scheduler", "kwok")
+	minimalPrograms = []string{"etcd", "kube-apiserver"}
+	fullPrograms    = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kwok"}
 )
 
-// findBinaries returns the path of each program. With build it gets the missing
-// ones into the cache.
+// findBinaries returns the path of each program. If build is set, it downloads
+// or compiles the missing ones into the cache.
 func findBinaries(ctx context.Context, names []string, build bool, out io.Writer) (map[string]string, error) {
-	r, err := pinnedRelease()
+	r, releaseErr := pinnedRelease() // the error matters only if KUBEBUILDER_ASSETS lacks a program
 	found := map[string]string{}
 	var missing []string
 	for _, name := range names {
@@ -37,8 +37,8 @@ func findBinaries(ctx context.Context, names []string, build bool, out io.Writer
 	switch {
 	case len(missing) == 0:
 		return found, nil
-	case err != nil:
-		return nil, err
+	case releaseErr != nil:
+		return nil, releaseErr
 	case !build:
 		return nil, fmt.Errorf("%w: no %s in %s: run \"go run %s build %s\"", ErrNoBinaries, strings.Join(missing, ", "), r.cache,
 			"github.com/steadwatch/steadwatch/hack/controlplane/cmd/controlplane", strings.Join(missing, " "))
@@ -52,7 +52,7 @@ func findBinaries(ctx context.Context, names []string, build bool, out io.Writer
 	return found, nil
 }
 
-// find returns the path of a program in the first folder that has it.
+// find returns the path of a program in the first folder that has it, or "".
 func find(name string, folders ...string) string {
 	for _, folder := range folders {
 		path := filepath.Join(folder, name)
@@ -63,11 +63,11 @@ func find(name string, folders ...string) string {
 	return ""
 }
 
-// Build gets programs, unless they are there, and returns their paths. Without
-// names they are those that Config.Full needs.
+// Build downloads or compiles those of the named programs that are missing, and
+// returns the paths of all. The default is the programs that Config.Full needs.
 func Build(ctx context.Context, out io.Writer, names ...string) (paths []string, err error) {
 	if len(names) == 0 {
-		names = full
+		names = fullPrograms
 	}
 	found, err := findBinaries(ctx, names, true, out)
 	return slices.Sorted(maps.Values(found)), err

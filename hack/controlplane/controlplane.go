@@ -51,8 +51,8 @@ type ControlPlane struct {
 	links           []*link // from each Peer to etcd
 }
 
-// Start starts a control plane and returns when it responds. It runs until Stop,
-// whatever becomes of ctx.
+// Start starts a control plane and returns when it responds. It runs until Stop:
+// ctx limits only the start.
 func Start(ctx context.Context, config Config) (*ControlPlane, error) {
 	if config.Out == nil {
 		config.Out = io.Discard
@@ -60,13 +60,13 @@ func Start(ctx context.Context, config Config) (*ControlPlane, error) {
 	if config.Detach && config.Dir == "" {
 		return nil, errors.New("controlplane: Config.Detach needs Config.Dir, for Down to find")
 	}
-	if files, _ := os.ReadDir(config.Dir); len(files) > 0 {
+	if files, _ := os.ReadDir(config.Dir); len(files) > 0 { // a missing folder is fine
 		return nil, fmt.Errorf("controlplane: Config.Dir %s is not empty: "+
 			"if it has a control plane, end that with \"make down\"", config.Dir)
 	}
-	names := minimal
+	names := minimalPrograms
 	if config.Full {
-		names = full
+		names = fullPrograms
 	}
 	binaries, err := findBinaries(ctx, names, config.Build, config.Out)
 	if err != nil {
@@ -82,7 +82,7 @@ func Start(ctx context.Context, config Config) (*ControlPlane, error) {
 			return c, nil
 		}
 		c.Stop()
-		// A program that does not use FreePort may have taken a port.
+		// Try again only if a program that does not use FreePort has taken a port.
 		if !errors.Is(err, errPortTaken) {
 			return nil, fmt.Errorf("controlplane: %w", err)
 		}
@@ -103,39 +103,47 @@ func (c *ControlPlane) start(ctx context.Context) error {
 		return err
 	}
 	if c.config.Full {
-		if err := c.startOthers(ctx); err != nil {
+		if err := c.startControllersAndNode(ctx); err != nil {
 			return err
 		}
 	}
 	return c.Err()
 }
 
-// makeDir creates the folder. The name of a temporary one has the id of this
-// process in it, by which the next control plane finds what a killed process
-// has left behind.
-func (c *ControlPlane) makeDir() error {
+// tempDirPrefix begins the name of a temporary folder. The ID of the process that
+// has created it follows, for removeAbandoned.
+const tempDirPrefix = "steadwatch-controlplane-"
+
+// makeDir creates Config.Dir or a temporary folder, and stores its absolute path.
+func (c *ControlPlane) makeDir() (err error) {
 	if c.config.Dir != "" {
-		dir, err := filepath.Abs(c.config.Dir)
-		if err != nil {
+		if c.config.Dir, err = filepath.Abs(c.config.Dir); err != nil {
 			return err
 		}
-		c.config.Dir = dir
-		return os.MkdirAll(dir, 0o700)
+		return os.MkdirAll(c.config.Dir, 0o700)
 	}
-	const prefix = "steadwatch-controlplane-"
-	old, err := filepath.Glob(filepath.Join(os.TempDir(), prefix+"*"))
+	if err := removeAbandoned(); err != nil {
+		return err
+	}
+	c.config.Dir, err = os.MkdirTemp("", fmt.Sprintf("%s%d-", tempDirPrefix, os.Getpid()))
+	return err
+}
+
+// removeAbandoned ends the control planes that killed processes have left in
+// temporary folders.
+func removeAbandoned() error {
+	dirs, err := filepath.Glob(filepath.Join(os.TempDir(), tempDirPrefix+"*"))
 	if err != nil {
 		return err
 	}
-	for _, dir := range old {
+	for _, dir := range dirs {
 		var pid int
-		_, err := fmt.Sscanf(filepath.Base(dir), prefix+"%d-", &pid)
+		_, err := fmt.Sscanf(filepath.Base(dir), tempDirPrefix+"%d-", &pid)
 		if err == nil && errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
 			_ = Down(dir) // best effort: the folder may belong to another user
 		}
 	}
-	c.config.Dir, err = os.MkdirTemp("", fmt.Sprintf("%s%d-", prefix, os.Getpid()))
-	return err
+	return nil
 }
 
 // Stop ends all processes and removes the folder.
@@ -146,10 +154,11 @@ func (c *ControlPlane) Stop() {
 	for _, l := range c.links {
 		l.close()
 	}
-	_ = os.RemoveAll(c.config.Dir)
+	_ = os.RemoveAll(c.config.Dir) // a folder that is left is no reason to fail a test
 }
 
-// Err says which process has ended by itself, with the end of its log.
+// Err returns an error for each process that has ended by itself, with the end of
+// its log, or nil.
 func (c *ControlPlane) Err() error {
 	var errs []error
 	for _, p := range c.processes {

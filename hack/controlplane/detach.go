@@ -20,7 +20,7 @@ func Down(dir string) error {
 		return fmt.Errorf("controlplane: %w", err)
 	}
 	for {
-		ids, err := detached(dir)
+		ids, err := processIDs(dir)
 		if err != nil {
 			return fmt.Errorf("controlplane: find its processes: %w", err)
 		}
@@ -37,8 +37,9 @@ func Down(dir string) error {
 	return os.RemoveAll(dir)
 }
 
-// detached lists the ids of the processes that are named after dir.
-func detached(dir string) ([]int, error) {
+// processIDs lists the processes of the control plane in dir. Their command lines
+// begin with dir: see process.run.
+func processIDs(dir string) ([]int, error) {
 	out, err := exec.Command("ps", "-axww", "-o", "pid=", "-o", "args=").Output()
 	if err != nil {
 		return nil, err

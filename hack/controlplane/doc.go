@@ -15,7 +15,7 @@
 //
 // A test that breaks its control plane has one of its own, from ForTest. It can
 // restore etcd from a Snapshot, or add a second API server with AddPeer and cut
-// that off from etcd. Other programs call Start, and people run
+// that off from etcd. Other programs call Start. To start one by hand, run
 //
 //	go run ./hack/controlplane/cmd/controlplane up
 //
@@ -28,8 +28,8 @@
 //
 // # Limits
 //
-//   - It is for tests only: etcd takes requests from everybody on this machine
-//     and does not wait for its disk.
+//   - It is for tests only: etcd accepts requests from every user of this
+//     machine, and does not sync its writes to disk.
 //   - Without Config.Full nothing reconciles the built-in kinds: a Deployment
 //     gets no Pods, nothing is garbage-collected and a Namespace is never
 //     removed.

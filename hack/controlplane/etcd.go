@@ -41,7 +41,7 @@ func (c *ControlPlane) startEtcd(ctx context.Context) error {
 
 func (c *ControlPlane) etcdData() string { return filepath.Join(c.config.Dir, "etcd-data") }
 
-// EtcdGet reads a key past the API server. A custom resource is JSON and has the
+// EtcdGet reads a key directly from etcd. A custom resource is JSON and has the
 // key /registry/GROUP/RESOURCE/NAMESPACE/NAME. The value is nil if there is none.
 func (c *ControlPlane) EtcdGet(ctx context.Context, key string) (value []byte, err error) {
 	var result struct {
@@ -54,8 +54,8 @@ func (c *ControlPlane) EtcdGet(ctx context.Context, key string) (value []byte, e
 	return result.Kvs[0].Value, nil
 }
 
-// EtcdPut writes a key past the API server, which would refuse some values, and
-// returns the new revision.
+// EtcdPut writes a key directly to etcd, and returns the new revision. It can
+// store values that the API server would refuse.
 func (c *ControlPlane) EtcdPut(ctx context.Context, key string, value []byte) (revision int64, err error) {
 	var result struct {
 		Header struct {
@@ -112,7 +112,7 @@ func (c *ControlPlane) Snapshot(ctx context.Context) (folder string, err error) 
 }
 
 // Restore sets etcd back to what it was at a Snapshot. It restarts the API server
-// too, whose cache would keep what has come since.
+// too, whose watch cache would keep the later writes.
 func (c *ControlPlane) Restore(ctx context.Context, folder string) error {
 	c.apiServer.stop()
 	c.etcd.stop()

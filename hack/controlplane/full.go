@@ -19,12 +19,12 @@ var kwokStages []byte
 
 const node = "{apiVersion: v1, kind: Node, metadata: {name: node-0}}"
 
-// startOthers starts what Config.Full adds and waits until Pods can run.
-func (c *ControlPlane) startOthers(ctx context.Context) error {
+// startControllersAndNode starts what Config.Full adds and waits until Pods can run.
+func (c *ControlPlane) startControllersAndNode(ctx context.Context) error {
 	if err := os.WriteFile(c.file("kwok.yaml"), kwokStages, 0o600); err != nil {
 		return err
 	}
-	port, err := FreePort()
+	controllerManagerPort, err := FreePort()
 	if err != nil {
 		return err
 	}
@@ -32,13 +32,13 @@ func (c *ControlPlane) startOthers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	alwaysReady := func(context.Context) error { return nil }
+	alwaysReady := func(context.Context) error { return nil } // waitForNode waits for them instead
 	kubeconfig := "--kubeconfig=" + c.KubeconfigFile()
-	others := []*process{
+	processes := []*process{
 		c.newProcess("kube-controller-manager", alwaysReady, kubeconfig,
 			"--leader-elect=false",
 			"--bind-address=127.0.0.1",
-			"--secure-port="+port,
+			"--secure-port="+controllerManagerPort,
 			"--node-monitor-grace-period=8760h", // kwok sends no heartbeats
 		),
 		c.newProcess("kube-scheduler", alwaysReady, kubeconfig,
@@ -52,7 +52,7 @@ func (c *ControlPlane) startOthers(ctx context.Context) error {
 			"--node-ip=10.0.0.1",
 		),
 	}
-	for _, p := range others {
+	for _, p := range processes {
 		if err := p.start(ctx); err != nil {
 			return err
 		}
@@ -72,7 +72,8 @@ func (c *ControlPlane) waitForNode(ctx context.Context) error {
 	}
 	err = wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		node, err := client.CoreV1().Nodes().Get(ctx, "node-0", metav1.GetOptions{})
-		return err == nil && len(node.Status.Conditions) > 0 && len(node.Spec.Taints) == 0, c.Err()
+		isUsable := err == nil && len(node.Status.Conditions) > 0 && len(node.Spec.Taints) == 0
+		return isUsable, c.Err() // a failed request is repeated, but a process that has ended stays so
 	})
 	if err != nil {
 		return fmt.Errorf("wait for a node: %w", err)

@@ -10,7 +10,8 @@ import (
 	"syscall"
 )
 
-// reservations keeps the sockets of reserve open until this process ends.
+// reservations keeps the garbage collector from closing the sockets of reserve. It is global because a reservation lasts
+// as long as the process. Nothing reads it.
 var reservations struct {
 	sync.Mutex
 	sockets []net.PacketConn
@@ -33,8 +34,8 @@ func FreePort() (string, error) {
 	}
 }
 
-// reserve checks that a TCP address is free. The UDP port of the same number is its lock, which the test processes of
-// a machine share and the kernel releases.
+// reserve checks that a TCP address is free, and locks it by binding the UDP port of the same number. All processes of
+// the machine see that lock, it does not keep a server from listening, and the kernel releases it when this process ends.
 func reserve(address string) error {
 	lock, err := net.ListenPacket("udp", address)
 	if err != nil {

@@ -24,7 +24,7 @@ type process struct {
 	args   []string
 	dir    string // of the control plane
 	detach bool
-	ready  func(context.Context) error // nil once it responds
+	ready  func(context.Context) error // returns nil once the process responds
 
 	mu      sync.Mutex
 	cmd     *exec.Cmd
@@ -100,7 +100,7 @@ func (p *process) stop() {
 		return
 	}
 	p.stopped = true
-	_ = p.cmd.Process.Kill()
+	_ = p.cmd.Process.Kill() // fails only if it has ended already
 	<-p.exited
 }
 

@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -57,23 +58,18 @@ func pinnedRelease() (release, error) {
 	if err != nil {
 		return release{}, err
 	}
-	server := os.Getenv("STEADWATCH_K8S_MIRROR")
-	if server == "" {
-		server = "https://dl.k8s.io/release"
-	}
 	version := string(kubernetesVersion.FindSubmatch(versions)[1])
-	// Other versions of any module are another release.
-	name := fmt.Sprintf("%s-%x", version, sha256.Sum256(versions))[:len(version)+9]
+	hash := sha256.Sum256(versions) // so that another version of any module gets another cache
 	return release{
 		module:  module,
 		version: version,
-		server:  server,
-		cache:   filepath.Join(cache, "steadwatch", "controlplane", name),
+		server:  cmp.Or(os.Getenv("STEADWATCH_K8S_MIRROR"), "https://dl.k8s.io/release"),
+		cache:   filepath.Join(cache, "steadwatch", "controlplane", fmt.Sprintf("%s-%x", version, hash[:4])),
 		client:  http.DefaultClient,
 	}, nil
 }
 
-// get downloads the programs that Kubernetes publishes, and compiles the others.
+// get downloads the programs that Kubernetes publishes. It compiles the others, and those that it could not download.
 func (r release) get(ctx context.Context, names []string, out io.Writer) error {
 	for _, name := range names {
 		if mainPackages[name] == "" {
@@ -165,12 +161,13 @@ func (r release) compile(ctx context.Context, names []string, out io.Writer) err
 	linkerFlags := "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=" + r.version
 	for _, name := range names {
 		err := r.install(name, func(file *os.File) error {
-			// A downloaded module has no executable files, and no folder with a go.mod of its own.
+			// This also runs in a module that "go get" has downloaded. There goenv.sh is not executable, hence bash, and a
+			// folder with a go.mod would be missing, hence -modfile.
 			cmd := exec.CommandContext(ctx, "bash", "../../goenv.sh",
 				"go", "build", "-modfile=pinned.mod", "-o", file.Name(), linkerFlags, mainPackages[name])
 			cmd.Dir = r.module
 			cmd.Env = append(os.Environ(), "GOWORK=off")
-			// It removes its temporary files when it is interrupted.
+			// Unlike the default, SIGKILL, an interrupt lets go remove its temporary files.
 			cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 			if output, err := cmd.CombinedOutput(); err != nil {
 				return fmt.Errorf("compile %s: %w\n%s", name, err, output)

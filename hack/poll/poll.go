@@ -9,8 +9,8 @@ import (
 
 const (
 	interval = 20 * time.Millisecond
-	// timeout only bounds a test that fails. It is far longer than a busy machine needs, so it asserts no speed.
-	timeout = 2 * time.Minute
+	// defaultTimeout only bounds a test that fails. It is far longer than a busy machine needs, so it asserts no speed.
+	defaultTimeout = 2 * time.Minute
 )
 
 // Eventually calls check on the test's goroutine until it returns nil. After two minutes it ends the test with what
@@ -24,7 +24,7 @@ const (
 //	})
 func Eventually(t testing.TB, what string, check func() error) {
 	t.Helper()
-	EventuallyWithin(t, timeout, what, check)
+	EventuallyWithin(t, defaultTimeout, what, check)
 }
 
 // EventuallyWithin is [Eventually] for a condition that may need more than two minutes.
