@@ -5,7 +5,13 @@
 //	lift := proxy.Add(faultproxy.Rule{URL: "watch=true", Freeze: true})
 //
 // As behind a load balancer, a client's connection ends at the proxy, and stays with one API server. The proxy answers HTTP/2
-// pings, and 502 when that API server is down. It understands watches in JSON and protobuf.
+// pings itself, and responds with 502 when that API server is down. The methods of a Proxy are safe for concurrent use.
+//
+// # Limits
+//
+//   - It is for tests only: it authenticates nobody, and lends its credentials to every user of this machine.
+//   - It understands watches in JSON and protobuf, but not in CBOR.
+//   - It holds back at most 256 events of a watch. The API server has to keep further ones, or end the watch.
 package faultproxy
 
 import (
@@ -45,7 +51,7 @@ type Proxy struct {
 	writing sync.RWMutex
 }
 
-// Counts is what has arrived at a proxy since its start.
+// Counts has the numbers of requests and connections that a proxy has received since its start.
 type Counts struct{ Requests, Connections int }
 
 // backend is an API server.
@@ -63,9 +69,10 @@ func connectionOf(r *http.Request) *connection {
 	return r.Context().Value(connectionKey{}).(*connection)
 }
 
+// discard silences net/http, which would log every fault that a test causes.
 var discard = log.New(io.Discard, "", 0)
 
-// Start starts a proxy for the API server and the user of config.
+// Start starts a proxy for the API server and the user of config. It runs until Close.
 func Start(config *rest.Config) (*Proxy, error) {
 	port, err := controlplane.FreePort() // which stays free between Close and Up
 	if err != nil {
@@ -97,7 +104,7 @@ var sharedIdentity = sync.OnceValues(func() (identity, error) {
 	return identity{certificate, ca}, err
 })
 
-// Config is for clients of the proxy.
+// Config returns a configuration for clients of the proxy.
 func (p *Proxy) Config() *rest.Config {
 	return &rest.Config{Host: "https://" + p.address, TLSClientConfig: rest.TLSClientConfig{CAData: p.ca}}
 }
@@ -122,7 +129,7 @@ func (p *Proxy) Route(first *rest.Config, others ...*rest.Config) error {
 	return nil
 }
 
-// Up accepts connections again after Close.
+// Up accepts connections again after Close, at the same address.
 func (p *Proxy) Up() error {
 	l, err := net.Listen("tcp", p.address)
 	if err != nil {
@@ -133,13 +140,7 @@ func (p *Proxy) Up() error {
 		TLSConfig:   &tls.Config{Certificates: []tls.Certificate{p.certificate}},
 		ErrorLog:    discard,
 		ConnContext: p.accept,
-		ConnState: func(c net.Conn, state http.ConnState) {
-			if state == http.StateClosed {
-				p.mu.Lock()
-				defer p.mu.Unlock()
-				delete(p.connections, c)
-			}
-		},
+		ConnState:   p.forgetIfClosed,
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -156,6 +157,15 @@ func (p *Proxy) accept(ctx context.Context, c net.Conn) context.Context {
 	p.counts.Connections++
 	p.connections[c] = true
 	return context.WithValue(ctx, connectionKey{}, &connection{next})
+}
+
+func (p *Proxy) forgetIfClosed(c net.Conn, state http.ConnState) {
+	if state != http.StateClosed {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.connections, c)
 }
 
 // Close closes all connections and refuses new ones.
@@ -200,7 +210,7 @@ func (p *Proxy) AfterWrite(hook func(*http.Request) (lose bool)) {
 	p.afterWrite = hook
 }
 
-// errReset has the proxy reset a request.
+// errReset makes serve abort a request without a response.
 var errReset = errors.New("reset")
 
 func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {

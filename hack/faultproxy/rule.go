@@ -13,7 +13,7 @@ import (
 type Rule struct {
 	// The conditions. Without any, the rule is for all requests.
 
-	URL    string // a part of it, such as "watch=true"
+	URL    string // a substring of the path and query, such as "watch=true"
 	Method string
 	// Match is called once for each request that meets the other conditions, one call at a time. It must not call the Proxy.
 	Match func(*http.Request) bool
@@ -49,16 +49,9 @@ type rule struct {
 func (p *Proxy) Add(added Rule) (lift func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := &rule{added, make(chan struct{})}
+	r := &rule{Rule: added, lifted: make(chan struct{})}
 	if r.Connection {
-		connections := map[*connection]bool{}
-		for w := range p.watches {
-			if r.matches(w.request) {
-				connections[connectionOf(w.request)] = true
-			}
-		}
-		r.URL, r.Method, r.Open = "", "", false
-		r.Match = func(request *http.Request) bool { return connections[connectionOf(request)] }
+		p.extendToConnections(r)
 	}
 	if !r.Open {
 		p.rules = append(p.rules, r)
@@ -77,6 +70,19 @@ func (p *Proxy) Add(added Rule) (lift func()) {
 		p.rules = slices.DeleteFunc(p.rules, func(other *rule) bool { return other == r })
 		close(r.lifted)
 	})
+}
+
+// extendToConnections replaces the conditions of r by one: that a request uses the connection of an open watch that r
+// matches now. p.mu must be held.
+func (p *Proxy) extendToConnections(r *rule) {
+	connections := map[*connection]bool{}
+	for w := range p.watches {
+		if r.matches(w.request) {
+			connections[connectionOf(w.request)] = true
+		}
+	}
+	r.URL, r.Method, r.Open = "", "", false
+	r.Match = func(request *http.Request) bool { return connections[connectionOf(request)] }
 }
 
 // arrive counts a new request and returns the rules for it. If it is a watch, w also gets the rules that are added later.

@@ -53,7 +53,7 @@ type event struct {
 	arrived time.Time
 }
 
-// backlog is how many events of a watch the proxy keeps. The API server has to keep further ones, or end the watch.
+// backlog is how many events of a watch the proxy holds back. The package doc names it among the limits.
 const backlog = 256
 
 // watch answers a request for a watch.
@@ -90,7 +90,8 @@ func (w *watch) receive(ctx context.Context, body io.ReadCloser, isProtobuf bool
 		case <-w.request.Context().Done():
 		}
 	}
-	for reader := bufio.NewReader(body); ; {
+	reader := bufio.NewReader(body)
+	for {
 		data, err := readEvent(reader, isProtobuf)
 		if err != nil { // however it has ended, the client sees a regular end
 			break
@@ -114,18 +115,26 @@ func (p *Proxy) deliver(w *watch, client io.WriteCloser) {
 		case <-ctx.Done():
 			return
 		}
-		p.writing.Lock() // waits for the hook of any write that can have caused e
-		p.mu.Lock()
-		rules := w.rules
-		p.mu.Unlock()
-		p.writing.Unlock()
-		if delay(ctx, rules, e.arrived) != nil || e.data == nil {
+		if err := delay(ctx, p.rulesAfterWrites(w), e.arrived); err != nil {
+			return // the client has gone
+		}
+		if e.data == nil {
 			return
 		}
 		if _, err := client.Write(e.data); err != nil {
 			return
 		}
 	}
+}
+
+// rulesAfterWrites returns the rules of a watch once the hook of each write in progress has returned. One of those writes
+// may have caused the next event, and its hook may add a rule for that.
+func (p *Proxy) rulesAfterWrites(w *watch) []*rule {
+	p.writing.Lock()
+	defer p.writing.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return w.rules
 }
 
 // readEvent reads a line of JSON, or a protobuf message with the length that precedes it.
