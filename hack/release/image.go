@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/authn"
-	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
@@ -18,30 +17,38 @@ import (
 )
 
 // pushImage builds the image, pushes it with the credentials of "docker login", and returns NAME:TAG@DIGEST.
-func pushImage(tag name.Tag) (string, error) {
-	index, _, err := buildIndex()
+func (b *builder) pushImage() (string, error) {
+	index, _, err := b.buildIndex()
 	if err != nil {
 		return "", err
 	}
-	if err := remote.WriteIndex(tag, index, remote.WithAuthFromKeychain(authn.DefaultKeychain)); err != nil {
-		return "", fmt.Errorf("push %s: %w", tag, err)
+	if err := remote.WriteIndex(b.tag, index, remote.WithAuthFromKeychain(authn.DefaultKeychain)); err != nil {
+		return "", fmt.Errorf("push %s: %w", b.tag, err)
 	}
+	return b.reference(index)
+}
+
+// reference returns NAME:TAG@DIGEST.
+func (b *builder) reference(index v1.ImageIndex) (string, error) {
 	digest, err := index.Digest()
-	return tag.Name() + "@" + digest.String(), err
+	if err != nil {
+		return "", err
+	}
+	return b.tag.Name() + "@" + digest.String(), nil
 }
 
 // buildIndex returns the multi-platform image, and the binaries in it.
-func buildIndex() (index v1.ImageIndex, binaries [][]byte, err error) {
+func (b *builder) buildIndex() (index v1.ImageIndex, binaries [][]byte, err error) {
 	index = empty.Index
-	for platform := range strings.FieldsSeq(*platforms) {
-		binary, err := compile("controller", platform)
+	for _, platform := range b.platforms {
+		binary, err := b.compile("controller", platform)
 		if err != nil {
 			return nil, nil, err
 		}
 		config := &v1.ConfigFile{RootFS: v1.RootFS{Type: "layers"}, Config: v1.Config{
 			Entrypoint: []string{"/controller"},
 			User:       "65532:65532", // numeric, so that the kubelet can verify runAsNonRoot
-			Labels:     map[string]string{"org.opencontainers.image.version": *version},
+			Labels:     map[string]string{"org.opencontainers.image.version": b.version},
 		}}
 		config.OS, config.Architecture, _ = strings.Cut(platform, "/")
 		image, err := buildImage(binary, config)

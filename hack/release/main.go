@@ -21,46 +21,59 @@ import (
 // placeholder is the image in manifests/.
 const placeholder = "registry.example/steadwatch/controller"
 
-var (
-	imageFlag = flag.String("image", "", "REGISTRY/REPOSITORY[:TAG]; the default tag is the version")
-	version   = flag.String("version", "", "the version, such as v1.2.3; the default is the image's tag, or dev")
-	platforms = flag.String("platforms", "", "the platforms of the image, separated by spaces")
-)
-
 func main() {
-	log.SetFlags(0)
+	image := flag.String("image", "", "REGISTRY/REPOSITORY[:TAG]; the default tag is the version")
+	version := flag.String("version", "", "the version, such as v1.2.3; the default is the image's tag, or dev")
+	platforms := flag.String("platforms", "", "the platforms of the image, separated by spaces")
 	flag.Parse()
-	if err := run(flag.Args()); err != nil {
+	log.SetFlags(0)
+	if flag.Arg(0) == "release" { // it pushes nothing, so it needs no real registry
+		*image = cmp.Or(*image, placeholder)
+	}
+	b, err := newBuilder(*image, *version, strings.Fields(*platforms))
+	if err != nil {
+		log.Fatal("error: ", err)
+	}
+	if err := b.run(flag.Args()); err != nil {
 		log.Fatal("error: ", err)
 	}
 }
 
-func run(args []string) error {
-	command := flag.Arg(0)
-	if command == "release" {
-		*imageFlag = cmp.Or(*imageFlag, placeholder)
-	}
-	tag, err := name.NewTag(*imageFlag, name.WithDefaultRegistry(""), name.WithDefaultTag(cmp.Or(*version, "dev")))
-	if err != nil || tag.RegistryStr() == "" {
-		return fmt.Errorf("IMAGE=%s: want REGISTRY/REPOSITORY[:TAG], such as registry.example.com/steadwatch", *imageFlag)
-	}
-	*version = cmp.Or(*version, tag.TagStr())
+// builder builds the artifacts of one version.
+type builder struct {
+	tag       name.Tag
+	version   string
+	platforms []string // of the image, such as linux/arm64
+}
 
+// newBuilder checks the name of the image. Its tag and the version each default to the other.
+func newBuilder(image, version string, platforms []string) (*builder, error) {
+	tag, err := name.NewTag(image, name.WithDefaultRegistry(""), name.WithDefaultTag(cmp.Or(version, "dev")))
+	if err != nil || tag.RegistryStr() == "" {
+		return nil, fmt.Errorf("IMAGE=%s: want REGISTRY/REPOSITORY[:TAG], such as registry.example.com/steadwatch", image)
+	}
+	return &builder{tag: tag, version: cmp.Or(version, tag.TagStr()), platforms: platforms}, nil
+}
+
+func (b *builder) run(args []string) error {
 	switch {
-	case command == "image":
-		reference, err := pushImage(tag)
+	case len(args) == 1 && args[0] == "image":
+		reference, err := b.pushImage()
+		if err != nil {
+			return err
+		}
 		fmt.Println(reference)
-		return err
-	case command == "deploy":
-		return deploy(tag, args[1:])
-	case command == "release" && len(args) == 2:
-		return release(tag, args[1])
+		return nil
+	case len(args) >= 1 && args[0] == "deploy":
+		return b.deploy(args[1:])
+	case len(args) == 2 && args[0] == "release":
+		return b.release(args[1])
 	}
 	return errors.New("usage: release [FLAGS] image | deploy OVERLAY... | release DIRECTORY")
 }
 
 // deploy pushes the image and applies the overlays with its digest. The steps that can fail quickly come first.
-func deploy(tag name.Tag, overlays []string) error {
+func (b *builder) deploy(overlays []string) error {
 	var documents []string
 	for _, overlay := range overlays {
 		out, err := output(exec.Command("kubectl", "kustomize", overlay))
@@ -73,7 +86,7 @@ func deploy(tag name.Tag, overlays []string) error {
 	if !strings.Contains(manifests, placeholder+"\n") {
 		return fmt.Errorf("OVERLAYS=%s: no container has the image %s to replace", overlays, placeholder)
 	}
-	reference, err := pushImage(tag)
+	reference, err := b.pushImage()
 	if err != nil {
 		return err
 	}
@@ -85,7 +98,7 @@ func deploy(tag name.Tag, overlays []string) error {
 }
 
 // compile returns the static binary of a directory in cmd/, for a platform such as linux/arm64.
-func compile(command, platform string) ([]byte, error) {
+func (b *builder) compile(command, platform string) ([]byte, error) {
 	log.Printf("compiling %s for %s", command, platform)
 	dir, err := os.MkdirTemp("", "steadwatch-release-")
 	if err != nil {
@@ -95,7 +108,7 @@ func compile(command, platform string) ([]byte, error) {
 	file := filepath.Join(dir, command)
 	goos, goarch, _ := strings.Cut(platform, "/")
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false",
-		"-ldflags=-s -w -X main.version="+*version, "-o", file, "./cmd/"+command)
+		"-ldflags=-s -w -X main.version="+b.version, "-o", file, "./cmd/"+command)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+goos, "GOARCH="+goarch, "GOAMD64=v1", "GOARM64=v8.0")
 	if _, err := output(build); err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	cyclonedx "github.com/CycloneDX/cyclonedx-go"
-	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 )
@@ -21,43 +21,59 @@ var pluginPlatforms = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "da
 
 // release writes the image as an OCI layout, the plugin binaries and the SBOM to dir, and prints the image's
 // NAME:TAG@DIGEST. It pushes nothing. hack/release.sh packages the rest.
-func release(tag name.Tag, dir string) error {
-	index, binaries, err := buildIndex()
+func (b *builder) release(dir string) error {
+	index, controllers, err := b.buildIndex()
 	if err != nil {
 		return err
 	}
-	images, err := layout.Write(filepath.Join(dir, "image"), empty.Index)
+	if err := b.writeLayout(filepath.Join(dir, "image"), index); err != nil {
+		return err
+	}
+	plugins, err := b.writePlugins(dir)
 	if err != nil {
 		return err
 	}
-	refName := layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": tag.TagStr()})
-	if err := images.AppendIndex(index, refName); err != nil {
+	if err := b.writeSBOM(filepath.Join(dir, "sbom.cdx.json"), slices.Concat(controllers, plugins)); err != nil {
 		return err
 	}
+	reference, err := b.reference(index)
+	if err != nil {
+		return err
+	}
+	fmt.Println(reference)
+	return nil
+}
+
+// writeLayout writes the image to dir, as an OCI layout.
+func (b *builder) writeLayout(dir string, index v1.ImageIndex) error {
+	images, err := layout.Write(dir, empty.Index)
+	if err != nil {
+		return err
+	}
+	return images.AppendIndex(index, layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": b.tag.TagStr()}))
+}
+
+// writePlugins writes the kubectl plugin for each platform to dir, and returns the binaries.
+func (b *builder) writePlugins(dir string) (binaries [][]byte, err error) {
 	for _, platform := range pluginPlatforms {
-		binary, err := compile("kubectl-steadwatch", platform)
+		binary, err := b.compile("kubectl-steadwatch", platform)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		file := "kubectl-steadwatch_" + strings.ReplaceAll(platform, "/", "_")
 		if strings.HasPrefix(platform, "windows/") {
 			file += ".exe"
 		}
 		if err := os.WriteFile(filepath.Join(dir, file), binary, 0o755); err != nil {
-			return err
+			return nil, err
 		}
 		binaries = append(binaries, binary)
 	}
-	if err := writeSBOM(filepath.Join(dir, "sbom.cdx.json"), binaries); err != nil {
-		return err
-	}
-	digest, err := index.Digest()
-	fmt.Printf("%s@%s\n", tag.Name(), digest)
-	return err
+	return binaries, nil
 }
 
 // writeSBOM writes a CycloneDX document with every module that the linker has recorded in one of the binaries.
-func writeSBOM(file string, binaries [][]byte) error {
+func (b *builder) writeSBOM(file string, binaries [][]byte) error {
 	versions := map[string]string{}
 	for _, binary := range binaries {
 		info, err := buildinfo.Read(bytes.NewReader(binary))
@@ -81,7 +97,7 @@ func writeSBOM(file string, binaries [][]byte) error {
 	bom := cyclonedx.NewBOM()
 	bom.Components = &components
 	bom.Metadata = &cyclonedx.Metadata{
-		Component: &cyclonedx.Component{Type: cyclonedx.ComponentTypeApplication, Name: "steadwatch", Version: *version},
+		Component: &cyclonedx.Component{Type: cyclonedx.ComponentTypeApplication, Name: "steadwatch", Version: b.version},
 	}
 	data, err := json.MarshalIndent(bom, "", "  ")
 	if err != nil {
