@@ -28,10 +28,10 @@ for program in */main.go; do # the other examples
   rm -r "$(dirname "$program")"
 done
 rm -r generated internal/footest manifests/crd
-rmdir internal 2>/dev/null || true
+rmdir internal 2>/dev/null || true # only if nothing else is in it
 [ "$package" = example ] || mv apis/example "apis/$package"
 
-# In two steps, because a new name can contain an old one.
+# Old names first become placeholders such as @NAME@, and those then the new names, because a new name can contain an old one.
 for file in $(find . -type f); do
   sed -i.old \
     -e 's|registry\.example\.com|@REGISTRY@|g' \
