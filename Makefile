@@ -27,7 +27,7 @@ test-race: ## the same with the race detector, which compiles everything again a
 	hack/test.sh -race $(ARGS)
 
 # The tests in files with the build tag "long", separated by |.
-LONG_TESTS = $(shell git grep -l '^//go:build long' | xargs sed -n 's/^func \(Test[A-Za-z]*\).*/\1/p' | paste -sd '|' -)
+LONG_TESTS = $(shell git grep -l '^//go:build long' | xargs sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' | paste -sd '|' -)
 
 .PHONY: test-long
 test-long: ## the tests that take minutes: faults, failovers, a soak, shards, Helm, a gateway, the image, a reproducible release
@@ -61,7 +61,7 @@ up: ## start a control plane in .run/ and leave it running
 	$(CONTROLPLANE) up
 
 .PHONY: down
-down: ## stop it and remove what it left
+down: ## stop that control plane and remove .run/
 	$(CONTROLPLANE) down
 
 .PHONY: image
@@ -76,10 +76,11 @@ deploy: bin/release ## push the image to IMAGE and apply the manifests to kubect
 release: bin/release ## write the artifacts of VERSION to bin/VERSION
 	@IMAGE="$(IMAGE)" VERSION="$(VERSION)" PLATFORMS="$(PLATFORMS)" hack/release.sh
 
+# Always built, because only Go knows whether it is up to date.
 .PHONY: bin/release
 bin/release:
 	@go build -C hack/release -o ../../bin/release .
 
 .PHONY: clean
-clean: down ## also remove bin/
+clean: down ## stop the control plane and remove bin/
 	rm -rf bin
