@@ -1,7 +1,7 @@
 # For clusters with prometheus-operator:
 #   kubectl apply -k manifests/monitoring
-# Many Prometheus installations ignore objects that lack a certain label: add it under labels. kube-prometheus-stack wants
-# the name of its Helm release.
+# Many Prometheus installations select only objects with a certain label: add it under "labels" below. For
+# kube-prometheus-stack, that is the label "release" with the name of its Helm release.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: steadwatch-system

@@ -11,8 +11,11 @@ spec:
   groups:
   - name: steadwatch
     rules:
-    # The cases: replicas run; they have vanished within a day; a shard with objects has; nothing is scraped at all,
-    # not even an operator that has only the informers.
+    # One clause for each case:
+    # 1. Replicas run, and none leads.
+    # 2. The replicas without a shard were scraped within the last day, and are gone.
+    # 3. The same for a shard, if objects still belong to it.
+    # 4. Nothing of Steadwatch is scraped, not even an operator that uses only the informers.
     - alert: SteadwatchNoLeader
       expr: |
         (

@@ -1,5 +1,5 @@
-# Converges once a gateway controller programs the Gateway: put the name of your
-# GatewayClass in. The namespace and the Secret come first:
+# Becomes Ready once a gateway controller programs the Gateway, so set gatewayClassName
+# to your GatewayClass. First create the namespace and the Secret:
 #   kubectl create namespace commerce
 #   openssl req -x509 -newkey rsa:2048 -nodes -days 30 -keyout tls.key -out tls.crt \
 #     -subj /CN=checkout.internal.example.com -addext subjectAltName=DNS:checkout.internal.example.com
@@ -36,8 +36,8 @@ spec:
   - name: http
     port: 80
     protocol: HTTP
-  # Listeners for HTTPS come with each route that has a tlsSecret. A Gateway allows
-  # that to nobody unless told to.
+  # Each route with a tlsSecret adds its HTTPS listeners through a ListenerSet. By
+  # default, a Gateway accepts none.
   allowedListeners:
     namespaces:
       from: Same

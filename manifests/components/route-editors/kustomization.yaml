@@ -1,8 +1,5 @@
 # Lets every user with the role edit or admin write ApplicationRoutes. That is as powerful as writing HTTPRoutes: on a
 # shared listener, a route can take the requests of another team's hostname. Read SECURITY.md first.
-# To use it, add it to the kustomization that you apply:
-#   components:
-#   - components/route-editors
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

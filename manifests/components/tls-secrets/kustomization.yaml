@@ -1,8 +1,5 @@
-# Lets ApplicationRoutes say that their tlsSecret does not exist. The controller asks for the metadata of Secrets alone,
-# but RBAC cannot limit it to that: it could read every Secret. That is why it is off by default.
-# To use it, add it to the kustomization that you apply:
-#   components:
-#   - components/tls-secrets
+# Reports a missing tlsSecret in the status of an ApplicationRoute. It is off by default: the controller requests only
+# the metadata of Secrets, but RBAC cannot restrict it to that, so it could read every Secret.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
