@@ -1,9 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -23,7 +23,8 @@ import (
 	platform "github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/typed/platform/v1alpha1"
 )
 
-// idleTimeout is the default of informer.Options.IdleTimeout, which the controller uses.
+// idleTimeout is the default of informer.Options.IdleTimeout for as few informers as the controller has. It is only for the
+// countdown: the time of the recovery is measured.
 const idleTimeout = 30 * time.Second
 
 // legacyWebApp has a duration without a unit, which today's CRD would reject.
@@ -55,6 +56,17 @@ func newDemo(control *controlplane.ControlPlane, proxy *faultproxy.Proxy, out *n
 		client:   platform.NewForConfigOrDie(control.Config()),
 		stock:    cache.NewSharedInformer(listWatch, &v1alpha1.WebApp{}, 0),
 	}
+}
+
+func (d *demo) play(ctx context.Context) error {
+	for _, act := range []func(context.Context) error{d.rollOut, d.startStockInformer, d.storeUndecodable, d.applyFix, d.freezeWatches} {
+		if err := act(ctx); err != nil {
+			return err
+		}
+	}
+	d.step("Fault 3: an outage fails every reconcile of one object. Time is simulated: this adds up the delays of the two rate limiters.")
+	compareOutages(d.narrator)
+	return nil
 }
 
 func (d *demo) rollOut(ctx context.Context) error {
@@ -89,15 +101,19 @@ func (d *demo) rollOut(ctx context.Context) error {
 	return d.waitForReason(ctx, "payments", "Available")
 }
 
-func (d *demo) storeUndecodable(ctx context.Context) error {
+func (d *demo) startStockInformer(ctx context.Context) error {
 	d.step("Any controller can do that. Starting a stock client-go informer beside it, to compare them under faults.")
-	// This fails only if the informer has started.
-	_ = d.stock.SetWatchErrorHandler(func(_ *cache.Reflector, err error) { d.stockErr.Store(err.Error()) })
-	go d.stock.RunWithContext(ctx)
-	if err := d.until(ctx, func() (string, bool) { return d.compare(ctx, 3, 3) }); err != nil {
+	if err := d.stock.SetWatchErrorHandler(func(_ *cache.Reflector, err error) { d.stockErr.Store(err.Error()) }); err != nil {
 		return err
 	}
+	go d.stock.RunWithContext(ctx)
+	if err := d.until(ctx, func() (string, bool) { return "", d.stock.HasSynced() }); err != nil {
+		return err
+	}
+	return d.waitForReplicas(ctx, replicas{steadwatch: 3, stock: 3})
+}
 
+func (d *demo) storeUndecodable(ctx context.Context) error {
 	d.step(`Fault 1: storing a WebApp with drainTimeout: "30" in etcd, as if from before the schema required a unit.`)
 	if _, err := d.control.EtcdPut(ctx, "/registry/platform.tejo.dev/webapps/prod/legacy", []byte(legacyWebApp)); err != nil {
 		return err
@@ -109,7 +125,7 @@ func (d *demo) storeUndecodable(ctx context.Context) error {
 	if err := d.scale(ctx, 4); err != nil {
 		return err
 	}
-	return d.until(ctx, func() (string, bool) { return d.compare(ctx, 4, 3) })
+	return d.waitForReplicas(ctx, replicas{steadwatch: 4, stock: 3})
 }
 
 func (d *demo) applyFix(ctx context.Context) error {
@@ -119,12 +135,17 @@ func (d *demo) applyFix(ctx context.Context) error {
 	}
 
 	d.step(`Applying that patch with the value "30s". client-go catches up after its backoff.`)
-	patch := strings.Replace(regexp.MustCompile(`\[{.*}]`).FindString(d.last), "<value>", "30s", 1)
-	_, err := d.client.WebApps("prod").Patch(ctx, "legacy", types.JSONPatchType, []byte(patch), metav1.PatchOptions{})
+	ready, err := d.readyCondition(ctx, "legacy")
 	if err != nil {
 		return err
 	}
-	if err := d.until(ctx, func() (string, bool) { return d.compare(ctx, 4, 4) }); err != nil {
+	suggested := regexp.MustCompile(`\[{.*}]`).FindString(ready.Message) // the JSON patch in the kubectl command
+	patch := strings.Replace(suggested, "<value>", "30s", 1)
+	_, err = d.client.WebApps("prod").Patch(ctx, "legacy", types.JSONPatchType, []byte(patch), metav1.PatchOptions{})
+	if err != nil {
+		return err
+	}
+	if err := d.waitForReplicas(ctx, replicas{steadwatch: 4, stock: 4}); err != nil {
 		return err
 	}
 	return d.waitForReason(ctx, "legacy", "Available")
@@ -138,47 +159,85 @@ func (d *demo) freezeWatches(ctx context.Context) error {
 		return err
 	}
 	return d.until(ctx, func() (string, bool) {
-		state, done := d.compare(ctx, 5, 4)
-		if done {
-			return fmt.Sprintf("%s   Steadwatch has recovered after %.0f s", state, time.Since(frozen).Seconds()), true
+		got, err := d.readReplicas(ctx)
+		if err != nil {
+			return err.Error(), false
+		}
+		if got.steadwatch == 5 {
+			return fmt.Sprintf("%s   Steadwatch has recovered after %.0f s", got, time.Since(frozen).Seconds()), true
 		}
 		left := max(idleTimeout-time.Since(frozen).Truncate(10*time.Second), 0)
-		return fmt.Sprintf("%s   idle timeout in %.0f s", state, left.Seconds()), false
+		return fmt.Sprintf("%s   idle timeout in %.0f s", got, left.Seconds()), false
 	})
 }
 
-func (d *demo) scale(ctx context.Context, replicas int) error {
-	fmt.Fprintf(d, "Scaling payments to %d replicas.\n", replicas)
-	patch := fmt.Appendf(nil, `{"spec": {"replicas": %d}}`, replicas)
+func (d *demo) scale(ctx context.Context, count int) error {
+	fmt.Fprintf(d, "Scaling payments to %d replicas.\n", count)
+	patch := fmt.Appendf(nil, `{"spec": {"replicas": %d}}`, count)
 	_, err := d.client.WebApps("prod").Patch(ctx, "payments", types.MergePatchType, patch, metav1.PatchOptions{})
 	return err
 }
 
-// compare reports the replicas of payments that the controller has applied, and those in the stock informer's cache.
-func (d *demo) compare(ctx context.Context, wantOurs, wantStock int32) (state string, done bool) {
+// replicas is how many replicas of payments each side knows of.
+type replicas struct {
+	steadwatch int32 // in the Deployment that the controller has applied
+	stock      int32 // in the cache of client-go's informer
+}
+
+func (r replicas) String() string {
+	return fmt.Sprintf("Steadwatch: %d replicas   client-go: %d replicas", r.steadwatch, r.stock)
+}
+
+func (d *demo) readReplicas(ctx context.Context) (replicas, error) {
 	deployment, err := d.kube.AppsV1().Deployments("prod").Get(ctx, "payments", metav1.GetOptions{})
 	if err != nil {
-		return err.Error(), false
+		return replicas{}, err
 	}
-	cached, found, _ := d.stock.GetStore().GetByKey("prod/payments")
+	cached, found, err := d.stock.GetStore().GetByKey("prod/payments")
+	if err != nil {
+		return replicas{}, err
+	}
 	if !found {
-		return "", false
+		return replicas{}, errors.New("client-go's cache does not have payments")
 	}
-	ours, stock := *deployment.Spec.Replicas, *cached.(*v1alpha1.WebApp).Spec.Replicas
-	state = fmt.Sprintf("Steadwatch: %d replicas   client-go: %d replicas", ours, stock)
-	return state, ours == wantOurs && stock == wantStock
+	return replicas{steadwatch: *deployment.Spec.Replicas, stock: *cached.(*v1alpha1.WebApp).Spec.Replicas}, nil
+}
+
+// waitForReplicas prints the replicas until they are as wanted.
+func (d *demo) waitForReplicas(ctx context.Context, want replicas) error {
+	return d.until(ctx, func() (string, bool) {
+		got, err := d.readReplicas(ctx)
+		if err != nil {
+			return err.Error(), false
+		}
+		return got.String(), got == want
+	})
+}
+
+// readyCondition returns the Ready condition of a WebApp, or the zero value if it has none yet.
+func (d *demo) readyCondition(ctx context.Context, name string) (metav1.Condition, error) {
+	body, err := d.client.RESTClient().Get().Namespace("prod").Resource("webapps").Name(name).DoRaw(ctx)
+	if err != nil {
+		return metav1.Condition{}, err
+	}
+	var app struct{ Status v1alpha1.WebAppStatus } // the spec may be undecodable
+	if err := json.Unmarshal(body, &app); err != nil {
+		return metav1.Condition{}, err
+	}
+	if ready := meta.FindStatusCondition(app.Status.Conditions, "Ready"); ready != nil {
+		return *ready, nil
+	}
+	return metav1.Condition{}, nil
 }
 
 // waitForReason prints the Ready condition of a WebApp until it has the reason.
 func (d *demo) waitForReason(ctx context.Context, name, reason string) error {
 	return d.until(ctx, func() (string, bool) {
-		var app struct{ Status v1alpha1.WebAppStatus } // the spec may be undecodable
-		body, err := d.client.RESTClient().Get().Namespace("prod").Resource("webapps").Name(name).DoRaw(ctx)
-		if err := cmp.Or(err, json.Unmarshal(body, &app)); err != nil {
+		ready, err := d.readyCondition(ctx, name)
+		if err != nil {
 			return err.Error(), false
 		}
-		ready := meta.FindStatusCondition(app.Status.Conditions, "Ready")
-		if ready == nil {
+		if ready.Reason == "" {
 			return "", false
 		}
 		return fmt.Sprintf("%s: Ready=%s %s: %s", name, ready.Status, ready.Reason, ready.Message), ready.Reason == reason

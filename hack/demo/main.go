@@ -1,6 +1,10 @@
-// Command demo runs the controller on a control plane of its own. It rolls out a WebApp, then injects two faults and
-// compares the controller with client-go's informer. It runs until Ctrl-C, or with -once until the last step, and
-// leaves nothing behind.
+// Command demo runs the controller on a control plane of its own. It rolls out a WebApp, and then compares Steadwatch with
+// client-go under three faults. It runs until Ctrl-C, or with -once until the last step, and leaves nothing behind:
+//
+//	make demo ARGS=-once
+//
+// An undecodable object and a silent watch are injected into the running controller (acts.go). An outage would take too
+// long, so its time is simulated (outage.go).
 package main
 
 import (
@@ -12,6 +16,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"time"
 
@@ -34,6 +39,22 @@ func main() {
 	}
 }
 
+// invitation is the last step. Its argument is the path of the kubeconfig.
+const invitation = `Done. Everything keeps running until Ctrl-C. The live page is at http://localhost:8082.
+
+  Now break something yourself, in another terminal in this folder:
+
+      export KUBECONFIG=%s
+      kubectl -n prod delete configmap payments-config
+
+  What is wrong?
+
+      curl 'localhost:8082/debug/explain?kind=webapp&key=prod/payments'
+
+  Fix it, and ask again:
+
+      kubectl apply -f manifests/samples/configmap.yaml`
+
 func run(ctx context.Context, once bool) error {
 	out := &narrator{start: time.Now()}
 	out.step("Starting a control plane: etcd, kube-apiserver, controller-manager, scheduler and simulated nodes.")
@@ -54,52 +75,28 @@ func run(ctx context.Context, once bool) error {
 	defer proxy.Close()
 
 	out.step("Starting the controller. Watch it at work: http://localhost:8082")
-	controller, err := startController(control, proxy.Config())
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stopController, err := startController(control, proxy.Config(), cancel)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	exited := make(chan struct{})
-	go func() {
-		defer close(exited)
-		_ = controller.Wait() // ProcessState has the outcome
-		cancel(fmt.Errorf("the controller has exited: %s", controller.ProcessState))
-	}()
-	defer func() {
-		_ = controller.Process.Signal(syscall.SIGTERM)
-		<-exited
-	}()
-	d := newDemo(control, proxy, out)
-	for _, act := range []func(context.Context) error{d.rollOut, d.storeUndecodable, d.applyFix, d.freezeWatches} {
-		if err := act(ctx); err != nil {
-			log, _ := os.ReadFile(logFile(control))
-			return fmt.Errorf("%w; the controller has logged:\n%s", err, log)
-		}
+	defer stopController()
+
+	if err := newDemo(control, proxy, out).play(ctx); err != nil {
+		return withControllerLog(control, err)
 	}
 	if once {
 		return nil
 	}
-
-	out.step(`Done. Everything keeps running until Ctrl-C. The live page is at http://localhost:8082.
-
-  Now break something yourself, in another terminal in this folder:
-
-      export KUBECONFIG=` + control.KubeconfigFile() + `
-      kubectl -n prod delete configmap payments-config
-
-  What is wrong?
-
-      curl 'localhost:8082/debug/explain?kind=webapp&key=prod/payments'
-
-  Fix it, and ask again:
-
-      kubectl apply -f manifests/samples/configmap.yaml`)
+	out.step(fmt.Sprintf(invitation, control.KubeconfigFile()))
 	<-ctx.Done()
-	return context.Cause(ctx)
+	return withControllerLog(control, context.Cause(ctx))
 }
 
-// startController runs the controller, which make has compiled. It logs to a file beside the control plane's logs.
-func startController(control *controlplane.ControlPlane, config *rest.Config) (*exec.Cmd, error) {
+// startController runs the controller, which make has compiled, and calls onExit when it has exited. stop ends it and waits
+// for that.
+func startController(control *controlplane.ControlPlane, config *rest.Config, onExit func(error)) (stop func(), err error) {
 	kubeconfig := filepath.Join(control.Dir(), "controller.kubeconfig")
 	if err := control.WriteKubeconfig(kubeconfig, config); err != nil {
 		return nil, err
@@ -109,50 +106,34 @@ func startController(control *controlplane.ControlPlane, config *rest.Config) (*
 		return nil, err
 	}
 	defer log.Close()
-	controller := exec.Command("bin/controller", "--kubeconfig", kubeconfig, "--leader-election-namespace=steadwatch-system",
+	cmd := exec.Command("bin/controller", "--kubeconfig", kubeconfig, "--leader-election-namespace=steadwatch-system",
 		"--health-probe-bind-address=", "--metrics-bind-address=", "-v=2")
-	controller.Stdout, controller.Stderr = log, log
-	controller.SysProcAttr = controlplane.ChildAttributes()
-	return controller, controller.Start()
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.SysProcAttr = controlplane.ChildAttributes()
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+
+	var running sync.WaitGroup
+	running.Go(func() {
+		_ = cmd.Wait() // ProcessState has the outcome
+		onExit(fmt.Errorf("the controller has exited: %s", cmd.ProcessState))
+	})
+	return func() {
+		_ = cmd.Process.Signal(syscall.SIGTERM) // fails only if it has exited
+		running.Wait()
+	}, nil
+}
+
+// withControllerLog adds the controller's log to an error, because the file is removed with the control plane.
+func withControllerLog(control *controlplane.ControlPlane, err error) error {
+	log, readErr := os.ReadFile(logFile(control))
+	if readErr != nil {
+		return errors.Join(err, readErr)
+	}
+	return fmt.Errorf("%w; the controller has logged:\n%s", err, log)
 }
 
 func logFile(control *controlplane.ControlPlane) string {
 	return filepath.Join(control.Dir(), "controller.log")
-}
-
-// narrator prints what happens, with the seconds since the start.
-type narrator struct {
-	start time.Time
-	last  string // the state that was printed last
-}
-
-func (n *narrator) step(text string) {
-	fmt.Printf("\n%5.1f s  %s\n", time.Since(n.start).Seconds(), text)
-}
-
-// Write prints a line that belongs to the current step.
-func (n *narrator) Write(p []byte) (int, error) {
-	fmt.Printf("%5.1f s    %s", time.Since(n.start).Seconds(), p)
-	return len(p), nil
-}
-
-// until polls for at most 3 minutes, and prints each new state that is not empty.
-func (n *narrator) until(ctx context.Context, poll func() (state string, done bool)) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Minute, errors.New("timed out"))
-	defer cancel()
-	for {
-		state, done := poll()
-		if state != "" && state != n.last {
-			fmt.Fprintln(n, state)
-			n.last = state
-		}
-		if done {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w, last state: %s", context.Cause(ctx), n.last)
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
 }
