@@ -15,8 +15,13 @@ build: ## compile bin/controller and bin/kubectl-steadwatch
 	go build -o bin/ ./cmd/...
 
 .PHONY: demo
-demo: ## a rollout and two faults, beside client-go, on a local control plane; Ctrl-C or ARGS=-once cleans up
+demo: ## a rollout and three faults, beside client-go, on a local control plane; Ctrl-C or ARGS=-once cleans up
 	hack/goenv.sh go build -ldflags=-w -o bin/ ./cmd/controller ./hack/demo && bin/demo $(ARGS)
+
+.PHONY: lab
+lab: ## follow one change through the informer pipeline, on a local control plane; docs/pipeline.md has exercises
+	@hack/goenv.sh go build -C docs/examples -ldflags=-w -o ../../bin/ ./byhand
+	@hack/goenv.sh go build -ldflags=-w -o bin/ ./hack/lab && bin/lab
 
 .PHONY: test
 test: ## the tests, on a real API server; ARGS are flags for go test

@@ -1,4 +1,4 @@
-// Package footest is the test that the examples byhand and adopt share.
+// Package footest is the test of the example adopt.
 package footest
 
 import (

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/steadwatch/steadwatch/hack/faultproxy"
+)
+
+// What the lab waits for in byhand's output.
+const (
+	listsPods      = "lists pods"
+	watches        = "ListerWatcher  watches"
+	enqueues       = "enqueues"
+	reconcileReads = "reads spec.replicas"
+	createsPod     = "creates a Pod"
+	nothingToWrite = "has nothing to write"
+)
+
+// delay is how long a slow list or watch is held back, once byhand has all that it needs to make its mistake.
+const delay = time.Second
+
+// part is one experiment. It begins with the ReplicaSet web, which wants one Pod and has it, and before byhand has started.
+type part struct {
+	title string
+	play  func(context.Context) error
+}
+
+func (l *lab) parts() []part {
+	return []part{
+		{"one change", l.oneChange},
+		{"a restart with a slow list", l.slowList},
+		{"a write fails", l.failedWrite},
+		{"the watch misses a deletion", l.missedDeletion},
+		{"the watch lags", l.laggingWatch},
+	}
+}
+
+func (l *lab) oneChange(ctx context.Context) error {
+	if err := l.startQuietly(ctx); err != nil {
+		return err
+	}
+	l.say("The ReplicaSet web has 1 Pod. Scaling it to 2.")
+	if err := l.scale(ctx, 2); err != nil {
+		return err
+	}
+	return l.expectReplicas(ctx, 2)
+}
+
+func (l *lab) slowList(ctx context.Context) error {
+	before, err := l.replicaSets().Get(ctx, web, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	l.say("web has the 1 Pod that it wants. Starting byhand, and holding back its list of Pods.")
+	release := l.holdLists("pods")
+	if err := l.start(); err != nil {
+		return err
+	}
+	if err := l.await(ctx, enqueues); err != nil {
+		return err
+	}
+	if err := l.followFor(ctx, delay); err != nil {
+		return err
+	}
+	l.say("Letting the list through.")
+	release()
+	if err := l.expectReplicas(ctx, 1); err != nil {
+		return err
+	}
+
+	after, err := l.replicaSets().Get(ctx, web, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if after.ResourceVersion != before.ResourceVersion {
+		return errors.New("byhand has written to web, although its status was right")
+	}
+	return nil
+}
+
+func (l *lab) failedWrite(ctx context.Context) error {
+	if err := l.startQuietly(ctx); err != nil {
+		return err
+	}
+	l.say("Scaling web from 1 to 2. The first write of its status will fail.")
+	writes := 0
+	isFirst := func(*http.Request) bool {
+		writes++
+		return writes == 1
+	}
+	l.proxy.Add(faultproxy.Rule{URL: "/status", Match: isFirst, Status: http.StatusServiceUnavailable})
+	if err := l.scale(ctx, 2); err != nil {
+		return err
+	}
+	return l.expectReplicas(ctx, 2)
+}
+
+func (l *lab) missedDeletion(ctx context.Context) error {
+	if err := l.startQuietly(ctx); err != nil {
+		return err
+	}
+	l.say("Ending the watch of Pods with 410 Gone.")
+	release := l.holdLists("pods")
+	l.proxy.ExpireWatches("/pods")
+	if err := l.await(ctx, listsPods); err != nil {
+		return err
+	}
+	l.say("Deleting web's only Pod before that list is answered.")
+	if err := l.pods().Delete(ctx, firstPod, metav1.DeleteOptions{}); err != nil {
+		return err
+	}
+	release()
+	return l.expectReplicas(ctx, 1)
+}
+
+func (l *lab) laggingWatch(ctx context.Context) error {
+	if err := l.startQuietly(ctx); err != nil {
+		return err
+	}
+	l.say("Holding back the events of Pods, and scaling web from 1 to 2.")
+	release := l.proxy.Add(faultproxy.Rule{URL: "/pods", Match: faultproxy.IsWatch, Freeze: true})
+	if err := l.scale(ctx, 2); err != nil {
+		return err
+	}
+	if err := l.await(ctx, createsPod); err != nil {
+		return err
+	}
+	l.say("Annotating web, so that it is reconciled again.")
+	if err := l.patch(ctx, `{"metadata": {"annotations": {"note": "hello"}}}`); err != nil {
+		return err
+	}
+	if err := l.await(ctx, reconcileReads); err != nil {
+		return err
+	}
+	if err := l.followFor(ctx, delay); err != nil {
+		return err
+	}
+	l.say("Letting the events through.")
+	release()
+	return l.expectReplicas(ctx, 2)
+}
