@@ -79,7 +79,7 @@ type definitionController struct {
 	client      dynamic.Interface
 	events      record.EventRecorder
 	definitions *informer.Shared[*unstructured.Unstructured]
-	composers   sync.Map // a *composer for each name of a Definition
+	composers   sync.Map // a *composer for each name of a Definition; several workers use it at once
 }
 
 func (c *definitionController) setUp(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
@@ -88,46 +88,60 @@ func (c *definitionController) setUp(scope *informer.Scope, queue *controller.Qu
 	return c.definitions, c.reconcile
 }
 
-func (c *definitionController) reconcile(ctx context.Context, key cache.ObjectName) (result controller.Result, _ error) {
+func (c *definitionController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 	object, err := c.definitions.Get(key)
 	if apierrors.IsNotFound(err) {
 		c.stop(key.Name) // the children stay until their parents are deleted
-		return result, nil
+		return controller.Result{}, nil
 	}
 	if err != nil {
-		return result, err
+		return controller.Result{}, err
 	}
 	d := &definition{}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, d); err != nil {
-		return result, controller.TerminalError(err)
+		return controller.Result{}, controller.TerminalError(err)
 	}
 
-	state := status.Ready("Running", "")
-	running, startErr := c.ensureRunning(d)
-	if startErr != nil {
-		state = status.FromError(startErr)
-	} else if err := informer.SyncError(metav1.NamespaceAll, running.parents.Scope().Informers()...); err != nil {
-		state = status.Progressing("Syncing", err.Error())
-		if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // the informer keeps trying
-			state = status.Waiting("Kind"+string(apierrors.ReasonForError(err)), err.Error())
-		}
-		result = controller.Result{RequeueAfter: time.Second, Reason: err.Error()}
+	running, err := c.ensureRunning(d)
+	if err != nil {
+		return controller.Result{}, errors.Join(err, c.updateStatus(ctx, object, d, status.FromError(err)))
 	}
-
-	d.Status.ObservedGeneration = d.Generation
-	status.Set(&d.Status.Conditions, d.Generation, state, status.State{})
-	changed := object.DeepCopy() // object belongs to the cache
-	if changed.Object["status"], err = runtime.DefaultUnstructuredConverter.ToUnstructured(&d.Status); err != nil {
-		return result, err
+	if err := informer.SyncError(metav1.NamespaceAll, running.parents.Scope().Informers()...); err != nil {
+		askAgain := controller.Result{RequeueAfter: time.Second, Reason: err.Error()} // no event says that a cache has synced
+		return askAgain, c.updateStatus(ctx, object, d, notSynced(err))
 	}
-	return result, errors.Join(startErr, status.Update(ctx, c.client.Resource(definitionResource), c.events, object, changed))
+	return controller.Result{}, c.updateStatus(ctx, object, d, status.Ready("Running", ""))
 }
 
-// ensureRunning returns the composer for d, which takes the place of that for any earlier version.
+// notSynced is the state of a Definition whose informers have this SyncError. They keep trying in either case.
+func notSynced(err error) status.State {
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+		return status.Waiting("Kind"+string(apierrors.ReasonForError(err)), err.Error())
+	}
+	return status.Progressing("Syncing", err.Error())
+}
+
+// updateStatus writes state into the status of object, from which d was decoded.
+func (c *definitionController) updateStatus(ctx context.Context, object *unstructured.Unstructured, d *definition,
+	state status.State) error {
+	d.Status.ObservedGeneration = d.Generation
+	status.Set(&d.Status.Conditions, d.Generation, state, status.State{})
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&d.Status)
+	if err != nil {
+		return err
+	}
+	changed := object.DeepCopy() // object belongs to the cache
+	changed.Object["status"] = fields
+	return status.Update(ctx, c.client.Resource(definitionResource), c.events, object, changed)
+}
+
+// ensureRunning returns the composer for d. If that does not run yet, it replaces the one for any earlier version of d.
 func (c *definitionController) ensureRunning(d *definition) (*composer, error) {
-	value, _ := c.composers.Load(d.Name)
-	if current, ok := value.(*composer); ok && current.definition.UID == d.UID && current.definition.Generation == d.Generation {
-		return current, nil
+	if value, found := c.composers.Load(d.Name); found {
+		current := value.(*composer)
+		if current.definition.UID == d.UID && current.definition.Generation == d.Generation {
+			return current, nil
+		}
 	}
 	c.stop(d.Name) // even if d is invalid: a restart would not bring the earlier version back either
 	parsed, err := template.New("spec.template").Option("missingkey=error").Parse(d.Spec.Template)
@@ -145,6 +159,7 @@ func (c *definitionController) ensureRunning(d *definition) (*composer, error) {
 	return next, nil
 }
 
+// stop stops the composer of a Definition, if it has one.
 func (c *definitionController) stop(name string) {
 	if value, found := c.composers.LoadAndDelete(name); found {
 		value.(*composer).stop()
@@ -175,37 +190,43 @@ func (c *composer) setUp(scope *informer.Scope, queue *controller.Queue) (manage
 
 func (c *composer) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 	parent, err := c.parents.Get(key)
-	if apierrors.IsNotFound(err) { // the garbage collector deletes the children
+	switch {
+	case apierrors.IsNotFound(err): // the garbage collector deletes the children
 		return controller.Result{}, nil
-	}
-	if err != nil || parent.GetDeletionTimestamp() != nil {
+	case err != nil:
 		return controller.Result{}, err
-	}
-	if parent.GetKind() != c.definition.Spec.ParentKind { // the garbage collector would not find such an owner
+	case parent.GetDeletionTimestamp() != nil:
+		return controller.Result{}, nil
+	case parent.GetKind() != c.definition.Spec.ParentKind: // the garbage collector would not find such an owner
 		return controller.Result{}, controller.TerminalError(errors.New("the Definition's spec.parentKind must be " + parent.GetKind()))
 	}
 	configurations, err := render(c.template, parent)
 	if err != nil {
 		return controller.Result{}, controller.TerminalError(err) // only another parent or template can help
 	}
-	keep := make([]*unstructured.Unstructured, len(configurations))
-	for i, configuration := range configurations {
-		if keep[i], err = c.children.Apply(ctx, parent, configuration); err != nil {
-			return controller.Result{}, err
+	var keep []*unstructured.Unstructured
+	for _, configuration := range configurations {
+		applied, err := c.children.Apply(ctx, parent, configuration)
+		if err != nil {
+			return controller.Result{}, err // keep is incomplete, so do not prune
 		}
+		keep = append(keep, applied)
 	}
 	return controller.Result{}, c.children.Prune(ctx, parent, keep...)
 }
 
 // render returns a configuration for each YAML document of the template's output that is not empty.
-func render(t *template.Template, parent *unstructured.Unstructured) (configurations []child.Unstructured, _ error) {
+func render(t *template.Template, parent *unstructured.Unstructured) ([]child.Unstructured, error) {
 	var text bytes.Buffer
 	if err := t.Execute(&text, parent.Object); err != nil {
 		return nil, err
 	}
-	for decoder := yaml.NewYAMLToJSONDecoder(&text); ; {
+	var configurations []child.Unstructured
+	decoder := yaml.NewYAMLToJSONDecoder(&text)
+	for {
 		var configuration child.Unstructured
-		switch err := decoder.Decode(&configuration); {
+		err := decoder.Decode(&configuration)
+		switch {
 		case errors.Is(err, io.EOF):
 			return configurations, nil
 		case err != nil:

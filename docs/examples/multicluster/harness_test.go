@@ -138,7 +138,8 @@ func (c cluster) staleSeries(value int) string {
 	return fmt.Sprintf(format, c.name, c.namespace, value)
 }
 
-// testOutage has one of three clusters go down and come back. poll.Eventually allows the two minutes in which it must be named.
+// testOutage has one of three clusters go down and come back. Within the two minutes that poll.Eventually allows, the metric and
+// explain must name it.
 func testOutage(t *testing.T, takeDown func(*faultproxy.Proxy) (bringUp func() error)) {
 	h := start(t)
 	east, west, north := h.join("east"), h.join("west"), h.join("north")

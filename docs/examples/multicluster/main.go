@@ -43,10 +43,10 @@ func main() {
 	klog.InitFlags(nil)
 	flag.Parse()
 	m, err := manager.New(options)
-	if err == nil {
-		err = run(context.Background(), m)
-	}
 	if err != nil {
+		klog.Exit(err)
+	}
+	if err := run(context.Background(), m); err != nil {
 		klog.Exit(err)
 	}
 }
@@ -63,12 +63,13 @@ func run(ctx context.Context, m *manager.Manager) error {
 type fleet struct {
 	manager *manager.Manager
 	secrets *informer.Shared[*corev1.Secret]
-	members sync.Map // a member for the name of each Secret
+	members sync.Map // a member for the name of each Secret; several workers use it at once
 }
 
+// member is a cluster that has been added.
 type member struct {
 	kubeconfig []byte
-	remove     context.CancelFunc
+	stop       context.CancelFunc // ends its informers and its controller
 }
 
 func (f *fleet) setUp(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
@@ -80,28 +81,33 @@ func (f *fleet) setUp(scope *informer.Scope, queue *controller.Queue) (manager.P
 
 func (f *fleet) reconcile(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 	secret, err := f.secrets.Get(key)
-	isGone := apierrors.IsNotFound(err) // deleted, or no longer labeled
-	if err != nil && !isGone {
+	if apierrors.IsNotFound(err) { // deleted, or no longer labeled
+		f.remove(key.Name)
+		return controller.Result{}, nil
+	}
+	if err != nil {
 		return controller.Result{}, err
 	}
-	if old, ok := f.members.Load(key.Name); ok {
-		if !isGone && bytes.Equal(old.(member).kubeconfig, secret.Data["kubeconfig"]) {
-			return controller.Result{}, nil
-		}
-		old.(member).remove()
-		f.members.Delete(key.Name)
-	}
-	if isGone {
+	kubeconfig := secret.Data["kubeconfig"]
+	if current, found := f.members.Load(key.Name); found && bytes.Equal(current.(member).kubeconfig, kubeconfig) {
 		return controller.Result{}, nil
 	}
 
-	ctx, remove := context.WithCancel(f.secrets.Scope().Context()) // that of the reconcile ends too soon
-	if err := f.add(ctx, key.Name, secret.Data["kubeconfig"]); err != nil {
-		remove()
+	f.remove(key.Name)
+	ctx, stop := context.WithCancel(f.secrets.Scope().Context()) // not that of the reconcile, which ends with it
+	if err := f.add(ctx, key.Name, kubeconfig); err != nil {
+		stop()
 		return controller.Result{}, controller.TerminalError(err) // only another kubeconfig can help
 	}
-	f.members.Store(key.Name, member{secret.Data["kubeconfig"], remove})
+	f.members.Store(key.Name, member{kubeconfig: kubeconfig, stop: stop})
 	return controller.Result{}, nil
+}
+
+// remove removes a cluster and its controller, if they were added.
+func (f *fleet) remove(name string) {
+	if value, found := f.members.LoadAndDelete(name); found {
+		value.(member).stop()
+	}
 }
 
 // add adds a cluster and its controller, until ctx is canceled.
@@ -195,8 +201,11 @@ func (c *copier) reconcile(ctx context.Context, key cache.ObjectName) (controlle
 		unchanged := &metav1.Preconditions{UID: &current.UID, ResourceVersion: &current.ResourceVersion}
 		err = client.Delete(ctx, key.Name, metav1.DeleteOptions{Preconditions: unchanged})
 	case !hasCopy:
-		desired := &corev1.ConfigMap{Data: source.Data, BinaryData: source.BinaryData}
-		desired.Name, desired.Labels = key.Name, map[string]string{copyLabel: "true"}
+		desired := &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: key.Name, Labels: map[string]string{copyLabel: "true"}},
+			Data:       source.Data,
+			BinaryData: source.BinaryData,
+		}
 		_, err = client.Create(ctx, desired, metav1.CreateOptions{})
 	case !maps.Equal(current.Data, source.Data) || !maps.EqualFunc(current.BinaryData, source.BinaryData, bytes.Equal):
 		current = current.DeepCopy() // the original belongs to the cache
