@@ -35,20 +35,23 @@ func (c clients) setUpCronJob(scope *informer.Scope, queue *controller.Queue) (m
 	jobs := informer.Namespaced[*batchv1.Job](scope, jobResource, informer.Options{LabelSelector: api.SlotLabel})
 	crons.AddEventHandler(queue.EnqueueSelf())
 	jobs.AddEventHandler(queue.EnqueueOwner(cronJobKind, crons.GetIndexer()))
-	return crons, cronJobController{
+	r := cronJobController{
 		clients: c,
 		crons:   listers.NewCronJobLister(crons.GetIndexer()),
 		jobs:    child.NewSet(cronJobKind, jobs, c.kube.BatchV1().Jobs, name),
-	}.reconcile
+	}
+	return crons, r.reconcile
 }
 
 func (c cronJobController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 	cron, err := c.crons.CronJobs(key.Namespace).Get(key.Name)
 	switch {
-	case apierrors.IsNotFound(err), err == nil && cron.DeletionTimestamp != nil:
+	case apierrors.IsNotFound(err): // the garbage collector deletes the Jobs
 		return controller.Result{}, nil
 	case err != nil:
 		return controller.Result{}, err
+	case cron.DeletionTimestamp != nil:
+		return controller.Result{}, nil
 	}
 
 	// List includes a Job that the previous reconcile has created, even if the watch has not delivered it yet.
@@ -69,7 +72,7 @@ func (c cronJobController) reconcile(ctx context.Context, key cache.ObjectName) 
 		}
 	}
 
-	changed := cron.DeepCopy()
+	changed := cron.DeepCopy() // cron belongs to the cache
 	changed.Status = plan.Status
 	err = status.Update(ctx, c.example.ExampleV1().CronJobs(key.Namespace), c.events, cron, changed)
 	return controller.Result{RequeueAfter: plan.Next}, err

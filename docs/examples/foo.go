@@ -35,20 +35,23 @@ func (c clients) setUpFoo(scope *informer.Scope, queue *controller.Queue) (manag
 	deployments := informer.Namespaced[*appsv1.Deployment](scope, deploymentResource, informer.Options{})
 	foos.AddEventHandler(queue.EnqueueSelf())
 	deployments.AddEventHandler(queue.EnqueueOwner(fooKind, foos.GetIndexer()))
-	return foos, fooController{
+	r := fooController{
 		clients:     c,
 		foos:        listers.NewFooLister(foos.GetIndexer()),
 		deployments: child.NewSet(fooKind, deployments, c.kube.AppsV1().Deployments, name),
-	}.reconcile
+	}
+	return foos, r.reconcile
 }
 
 func (c fooController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 	foo, err := c.foos.Foos(key.Namespace).Get(key.Name)
 	switch {
-	case apierrors.IsNotFound(err), err == nil && foo.DeletionTimestamp != nil: // the garbage collector deletes the Deployment
+	case apierrors.IsNotFound(err): // the garbage collector deletes the Deployment
 		return controller.Result{}, nil
-	case err != nil: // undecodable: the log and /debug/explain have the fix
+	case err != nil: // the Foo may still exist, as when it is undecodable
 		return controller.Result{}, err
+	case foo.DeletionTimestamp != nil: // do not recreate what the garbage collector is deleting
+		return controller.Result{}, nil
 	}
 
 	deployment, err := c.deployments.Apply(ctx, foo, foo.Deployment()) // no request unless something has changed

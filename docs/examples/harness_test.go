@@ -47,6 +47,7 @@ type cluster struct {
 	namespace string            // of this test; it replaces NS in paths
 }
 
+// install applies the manifests, and creates a namespace for the test.
 func install(t *testing.T, cp *controlplane.ControlPlane) *cluster {
 	must(t, cp.ApplyFile(t.Context(), "manifests/crd"))
 	must(t, cp.ApplyFile(t.Context(), "manifests"))
@@ -61,6 +62,7 @@ func install(t *testing.T, cp *controlplane.ControlPlane) *cluster {
 
 func (c *cluster) expand(text string) string { return strings.ReplaceAll(text, "NS", c.namespace) }
 
+// apply applies an object of the group example.com. metadata and spec are YAML flow mappings.
 func (c *cluster) apply(kind, metadata, spec string) {
 	c.t.Helper()
 	object := fmt.Sprintf("apiVersion: example.com/v1\nkind: %s\nmetadata: %s\nspec: %s", kind, metadata, spec)
@@ -82,7 +84,10 @@ func (c *cluster) delete(uri string) {
 func (c *cluster) waitFor(path, pattern string) {
 	c.t.Helper()
 	waitForMatch(c.t, pattern, func() []byte {
-		body, _ := c.kube.RESTClient().Get().AbsPath(c.expand(path)).DoRaw(c.t.Context()) // NotFound has a body too
+		body, err := c.kube.RESTClient().Get().AbsPath(c.expand(path)).DoRaw(c.t.Context())
+		if err != nil && len(body) == 0 { // NotFound has a body, for which tests wait too
+			return []byte(err.Error())
+		}
 		return body
 	})
 }
@@ -126,7 +131,7 @@ func (c *cluster) start(args ...string) *process {
 	cmd.Args = append(cmd.Args, args...)
 	cmd.Env = []string{"RUN_PLATFORM=true"}
 	cmd.Stderr = t.Output()
-	_, err := cmd.StdinPipe()
+	_, err := cmd.StdinPipe() // stays open while this process lives: see TestMain
 	must(t, err)
 	must(t, cmd.Start())
 	p.Process, p.wait = cmd.Process, sync.OnceValue(cmd.Wait)
@@ -147,7 +152,10 @@ func (p *process) waitFor(endpoint, pattern string) []string {
 			return []byte(err.Error())
 		}
 		defer response.Body.Close()
-		body, _ := io.ReadAll(response.Body)
+		body, err := io.ReadAll(response.Body)
+		if err != nil {
+			return []byte(err.Error())
+		}
 		return body
 	})
 }

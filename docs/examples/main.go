@@ -18,7 +18,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
 
-// name names the Leases, the source of Events and the field manager.
+// name is that of the Leases, the source of Events and the field manager.
 const name = "platform"
 
 // clients are what the controllers write with. Unit tests use fakes.
@@ -45,7 +45,8 @@ func main() {
 		billing: billing.Client{URL: *billingURL},
 	}
 	ctx := context.Background()
-	backoff := controller.NewCappedRateLimiter[cache.ObjectName](time.Second, time.Minute) // spares the billing system while it is down
+	// Tenants are retried more slowly than by default, which spares the billing system while it is down.
+	backoff := controller.NewCappedRateLimiter[cache.ObjectName](time.Second, time.Minute)
 	exitOnError(m.Add(ctx, "foo", controller.Options{}, c.setUpFoo))
 	exitOnError(m.Add(ctx, "cronjob", controller.Options{}, c.setUpCronJob))
 	exitOnError(m.Add(ctx, "tenant", controller.Options{RateLimiter: backoff}, c.setUpTenant))

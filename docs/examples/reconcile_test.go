@@ -165,8 +165,8 @@ func (f *fixture) addToCache(resource schema.GroupVersionResource, o informer.Ob
 	must(f.t, f.scope.InformersFor(resource)[0].GetIndexer().Add(o.DeepCopyObject()))
 }
 
-// expectRequests reconciles once. want has the requests for built-in kinds first. The reconcile must fail if and only
-// if billing does.
+// expectRequests reconciles once, and compares the requests with want, which lists those for built-in kinds first. The
+// reconcile must fail if and only if billing does.
 func (f *fixture) expectRequests(want ...string) controller.Result {
 	f.t.Helper()
 	f.kube.ClearActions()

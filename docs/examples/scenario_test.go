@@ -64,7 +64,8 @@ func TestForegroundDeletionRecreatesNoChild(t *testing.T) {
 	c.delete(fooPath + "shop?propagationPolicy=Foreground")
 	c.waitFor(fooPath+"shop", notFound)
 	c.waitFor(deploymentPath+"web", notFound)
-	p.waitFor(p.metrics+"/metrics", `rest_client_requests_total{code="201",.*method="PATCH"} 1\n`) // one apply has created
+	// Only the first apply has created a Deployment.
+	p.waitFor(p.metrics+"/metrics", `rest_client_requests_total{code="201",.*method="PATCH"} 1\n`)
 }
 
 func TestLateWatchCausesNoSecondJob(t *testing.T) {

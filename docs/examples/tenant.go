@@ -40,11 +40,12 @@ func (c clients) setUpTenant(scope *informer.Scope, queue *controller.Queue) (ma
 	quotas := informer.Namespaced[*corev1.ResourceQuota](scope, quotaResource, informer.Options{})
 	tenants.AddEventHandler(queue.EnqueueSelf())
 	quotas.AddEventHandler(queue.EnqueueOwner(tenantKind, tenants.GetIndexer()))
-	return tenants, tenantController{
+	r := tenantController{
 		clients: c,
 		tenants: listers.NewTenantLister(tenants.GetIndexer()),
 		quotas:  child.NewSet(tenantKind, quotas, c.kube.CoreV1().ResourceQuotas, name),
-	}.reconcile
+	}
+	return tenants, r.reconcile
 }
 
 func (c tenantController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
@@ -68,15 +69,17 @@ func (c tenantController) reconcile(ctx context.Context, key cache.ObjectName) (
 	}
 
 	state := status.Ready("Provisioned", "the quotas and the account exist")
-	if err = c.provision(ctx, tenant); err != nil {
-		state = status.FromError(err)
+	provisionErr := c.provision(ctx, tenant)
+	if provisionErr != nil {
+		state = status.FromError(provisionErr)
 	}
-	changed := tenant.DeepCopy()
+	changed := tenant.DeepCopy() // tenant belongs to the cache
 	changed.Status.ObservedGeneration = tenant.Generation
 	status.Set(&changed.Status.Conditions, tenant.Generation, state, status.State{})
-	return controller.Result{}, errors.Join(err, status.Update(ctx, client, c.events, tenant, changed))
+	return controller.Result{}, errors.Join(provisionErr, status.Update(ctx, client, c.events, tenant, changed))
 }
 
+// provision applies the quotas, and opens the account.
 func (c tenantController) provision(ctx context.Context, tenant *api.Tenant) error {
 	var keep []*corev1.ResourceQuota
 	for _, namespace := range tenant.Spec.Namespaces {
@@ -92,7 +95,7 @@ func (c tenantController) provision(ctx context.Context, tenant *api.Tenant) err
 	return c.billing.Open(ctx, tenant.Name)
 }
 
-// finalize needs only metadata, so that an undecodable Tenant can be deleted too.
+// finalize closes the account, and lets the deletion proceed. It needs only metadata, so that an undecodable Tenant can be deleted too.
 func (c tenantController) finalize(ctx context.Context, tenant metav1.Object) error {
 	if !slices.Contains(tenant.GetFinalizers(), api.BillingFinalizer) {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
@@ -37,14 +38,17 @@ func run(ctx context.Context, config *rest.Config, printf func(string, ...any)) 
 	if err != nil {
 		return err
 	}
-	foos := factory.Example().V1().Foos() // from here on, nothing has changed
+	foos := factory.Example().V1().Foos() // from here on, it is client-go as usual
 
 	queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]())
 	context.AfterFunc(ctx, queue.ShutDown)
 	enqueue := func(o any) {
-		if key, err := cache.DeletionHandlingObjectToName(o); err == nil {
-			queue.Add(key)
+		key, err := cache.DeletionHandlingObjectToName(o)
+		if err != nil {
+			utilruntime.HandleError(err)
+			return
 		}
+		queue.Add(key)
 	}
 	_, err = foos.Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc:    enqueue,
@@ -56,7 +60,7 @@ func run(ctx context.Context, config *rest.Config, printf func(string, ...any)) 
 	}
 	factory.Start(ctx.Done())
 	defer factory.Shutdown()
-	factory.WaitForCacheSync(ctx.Done())
+	factory.WaitForCacheSync(ctx.Done()) // fails only if ctx is canceled, which also shuts down the queue
 
 	for {
 		key, shutdown := queue.Get()

@@ -45,6 +45,7 @@ type nodeController struct {
 	nodes corelisters.NodeLister
 }
 
+// setUp requests the informer, and says which key each of its events enqueues.
 func (c *nodeController) setUp(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 	options := informer.Options{LabelSelector: "example.com/maintenance"}
 	nodes := informer.ClusterScoped[*corev1.Node](scope, corev1.SchemeGroupVersion.WithResource("nodes"), options)
@@ -55,11 +56,13 @@ func (c *nodeController) setUp(scope *informer.Scope, queue *controller.Queue) (
 
 func (c *nodeController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 	node, err := c.nodes.Get(key.Name)
-	if apierrors.IsNotFound(err) { // deleted, or no longer labeled
+	switch {
+	case apierrors.IsNotFound(err): // deleted, or no longer labeled
 		return controller.Result{}, nil
-	}
-	if err != nil || node.Spec.Unschedulable {
+	case err != nil:
 		return controller.Result{}, err
+	case node.Spec.Unschedulable:
+		return controller.Result{}, nil
 	}
 	node = node.DeepCopy() // the original belongs to the cache
 	node.Spec.Unschedulable = true

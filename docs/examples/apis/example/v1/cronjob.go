@@ -95,7 +95,7 @@ func (c *CronJob) Plan(jobs []*batchv1.Job, now time.Time) (Plan, error) {
 	return plan, nil
 }
 
-// slot is 0 for a Job without a valid SlotLabel.
+// slot returns the value of a Job's SlotLabel, or 0 if that is missing or invalid.
 func slot(job *batchv1.Job) int64 {
 	seconds, _ := strconv.ParseInt(job.Labels[SlotLabel], 10, 64)
 	return seconds
@@ -104,7 +104,7 @@ func slot(job *batchv1.Job) int64 {
 // jobName is the same for every attempt to create the Job of a slot, so the API server accepts only one of them. It has
 // at most 63 characters. The UID tells apart CronJobs whose names are truncated or reused.
 func (c *CronJob) jobName(due time.Time) string {
-	prefix := strings.TrimSuffix(fmt.Sprintf("%.43s", c.Name), ".")
+	prefix := strings.TrimSuffix(fmt.Sprintf("%.43s", c.Name), ".") // a name may not have ".-"
 	return fmt.Sprintf("%s-%.8s-%d", prefix, c.UID, due.Unix())
 }
 
