@@ -27,8 +27,8 @@ cd "$folder"
 for program in */main.go; do # the other examples
   rm -r "$(dirname "$program")"
 done
-rm -r generated internal/footest manifests/crd
-rmdir internal 2>/dev/null || true # only if nothing else is in it
+rm -r internal                # their tests
+rm -r generated manifests/crd # update-codegen.sh writes these again, under the new names
 [ "$package" = example ] || mv apis/example "apis/$package"
 
 # Old names first become placeholders such as @NAME@, and those then the new names, because a new name can contain an old one.
