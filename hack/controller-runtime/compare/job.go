@@ -4,18 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"log"
-	"maps"
 	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"gonum.org/v1/plot"
-	"gonum.org/v1/plot/plotter"
-	"gonum.org/v1/plot/plotutil"
-	"gonum.org/v1/plot/vg/draw"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -23,7 +16,6 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
-	"github.com/steadwatch/steadwatch/hack/faultproxy"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 )
 
@@ -36,7 +28,7 @@ func compareJob() {
 		storm[editLatency] = latency.Seconds()
 		all.add("storm", o.name, storm)
 		all.add("idle", o.name, o.measure("idle", 0, func() { time.Sleep(*idle) }))
-		o.verify(n, n/2+1)
+		o.verify(n, n/2+1) // the storm, and the one edit
 	})
 	all.print(fmt.Sprintf("%d WebApps; in the storm, a ConfigMap change rolls %d", n, n/2),
 		[]string{"create", "restart", "storm", "idle"}, elapsed, clientCPU, serverCPU, peakRSS, requests, writes, editLatency)
@@ -49,7 +41,9 @@ func runJob(n, rounds int, defaultContenders string, morePhases func(*operator, 
 	defer o.Stop()
 	defer func() { o.process.stop() }()
 	snapshot := o.seedWebApps(n)
-	for _, o.name = range slices.Repeat(strings.Split(cmp.Or(*contenders, defaultContenders), ","), rounds) {
+	names := strings.Split(cmp.Or(*contenders, defaultContenders), ",")
+	for _, name := range slices.Repeat(names, rounds) {
+		o.name = name
 		check(o.Restore(ctx, snapshot))
 		must(o.client.PlatformV1alpha1().WebApps("").List(ctx, metav1.ListOptions{})) // waits for the watch cache
 		all.add("create", o.name, o.measureStart("create", n))
@@ -127,20 +121,26 @@ type operator struct {
 
 func freeAddress() string { return "127.0.0.1:" + must(controlplane.FreePort()) }
 
+// command returns what runs the current contender.
+func (o *operator) command() (program string, args []string) {
+	switch o.name {
+	case ours:
+		return "bin/controller", []string{"--health-probe-bind-address=", "--debug-bind-address=" + o.debugAddress}
+	case "update":
+		return "bin/peer", nil
+	case "apply":
+		return "bin/peer", []string{"--apply"}
+	}
+	panic("-contenders: want steadwatch, update or apply")
+}
+
 // measureStart replaces the process with a new one, which has default flags except for its addresses and args.
 func (o *operator) measureStart(phase string, n int, args ...string) row {
-	command := map[string][]string{
-		ours:     {"bin/controller", "--health-probe-bind-address=", "--debug-bind-address=" + o.debugAddress},
-		"update": {"bin/peer"},
-		"apply":  {"bin/peer", "--apply"},
-	}[o.name]
-	if command == nil {
-		panic("-contenders: want steadwatch, update or apply")
-	}
-	args = slices.Concat(command[1:], args, []string{"--metrics-bind-address=" + o.metricsAddress})
+	program, ownArgs := o.command()
+	args = slices.Concat(ownArgs, args, []string{"--metrics-bind-address=" + o.metricsAddress})
 	o.process.stop()
-	o.process = nil
-	r := o.measure(phase, n, func() { o.process = o.start(command[0], args...) })
+	o.process = nil // so that the CPU time counts from zero
+	r := o.measure(phase, n, func() { o.process = o.start(program, args...) })
 	r[cpuPerApp] = 1000 * r[clientCPU] / float64(n)
 	return r
 }
@@ -178,62 +178,4 @@ func (o *operator) profile(phase string, stop <-chan struct{}) {
 			check(os.WriteFile(name+".heap", get(o.debugAddress, "/debug/pprof/heap"), 0o644))
 		}
 	}, 5*time.Millisecond, stop)
-}
-
-// compareGrowth measures each contender once at each size, and plots the results.
-func compareGrowth() {
-	bySize := map[int]results{}
-	for size := range strings.SplitSeq(*sizes, ",") {
-		n := must(strconv.Atoi(size))
-		bySize[n] = runJob(n, 1, "steadwatch,update", func(o *operator, all results) {
-			o.verify(n, 0)
-			if o.name == ours {
-				all.add("relist", ours, row{peakRSS: o.relistPeakRSS(n)})
-			}
-		})
-		bySize[n].print(size+" WebApps, one round", []string{"create", "restart", "relist"}, elapsed, cpuPerApp, peakRSS)
-	}
-
-	canvas := must(draw.NewFormattedCanvas(720, 460, strings.TrimPrefix(filepath.Ext(*plotFile), ".")))
-	for y, phase := range []string{"create", "restart"} {
-		for x, column := range []string{cpuPerApp, peakRSS} {
-			plotGrowth(bySize, phase, column).Draw(draw.Tiles{Rows: 2, Cols: 2}.At(draw.New(canvas), x, y))
-		}
-	}
-	file := must(os.Create(*plotFile))
-	must(canvas.WriteTo(file))
-	check(file.Close())
-}
-
-// relistPeakRSS starts the operator behind a proxy, which then fails every watch with 410 Gone. All informers relist at
-// once, and again after each backoff.
-func (o *operator) relistPeakRSS(n int) float64 {
-	proxy, kubeconfig := must(faultproxy.Start(o.Config())), filepath.Join(o.Dir(), "proxy-kubeconfig")
-	defer proxy.Close()
-	defer func() { o.process.stop() }() // while the proxy is up
-	check(o.WriteKubeconfig(kubeconfig, proxy.Config()))
-	before := o.serverMetric(serverLists)
-	o.measureStart("proxied", n, "--kubeconfig="+kubeconfig)
-	synced := o.serverMetric(serverLists)
-	proxy.Add(faultproxy.Rule{URL: "watch=true", Status: 410})
-	return o.settle(o.process, func() bool { return o.serverMetric(serverLists)-synced >= synced-before })[peakRSS]
-}
-
-func plotGrowth(bySize map[int]results, phase, column string) *plot.Plot {
-	labels := map[string]string{ours: "Steadwatch", "update": "controller-runtime", "apply": "controller-runtime, apply"}
-	var lines []any
-	counts := slices.Sorted(maps.Keys(bySize))
-	for _, name := range slices.Sorted(maps.Keys(bySize[counts[0]][phase])) {
-		var points plotter.XYs
-		for _, n := range counts {
-			points = append(points, plotter.XY{X: float64(n), Y: median(bySize[n][phase][name], column)})
-		}
-		lines = append(lines, labels[name], points)
-	}
-	p := plot.New()
-	check(plotutil.AddLinePoints(p, lines...))
-	p.Title.Text, p.X.Label.Text = phase+": "+column, "WebApps"
-	p.X.Min, p.X.Max, p.Y.Min, p.Y.Max = 0, 1.1*p.X.Max, 0, 1.1*p.Y.Max
-	p.Legend.Left = true // on the right, a viewer's wider font would run into the samples
-	return p
 }

@@ -46,32 +46,40 @@ func (c *cluster) start(program string, args ...string) *process {
 // stop shuts the process down gracefully, so that it releases its Lease. p may be nil or stopped.
 func (p *process) stop() {
 	if p != nil {
-		_ = p.Process.Signal(syscall.SIGTERM)
-		_ = p.Wait()
+		_ = p.Process.Signal(syscall.SIGTERM) // it may have exited already
+		_ = p.Wait()                          // which may report the signal
 	}
 }
 
 // settle waits until the process is quiet and done returns true, and returns its usage when it was last busy.
 // done is called only on a quiet process, normally once, so it can scrape metrics without distorting the result.
 func (c *cluster) settle(p *process, done func() bool) row {
-	// Quiet means at most 2 ms of CPU time, which allows for a Lease renewal, in each of 30 intervals in a row.
-	const interval, busy, quiet = 25 * time.Millisecond, 0.002, 30
 	for range 100 {
-		usage := c.usage(p)
-		for cpu, left := usage[clientCPU], quiet; left > 0; left-- {
-			time.Sleep(interval)
-			previous := cpu
-			if cpu = cpuSeconds(p.Process.Pid); cpu-previous > busy {
-				usage, left = c.usage(p), quiet
-			}
-		}
-		usage[clientCPU] = cpuSeconds(p.Process.Pid) // includes any work below the threshold
+		usage := c.waitUntilQuiet(p)
 		if done() {
 			return usage
 		}
 		log.Print("the contender is quiet, but has not finished")
 	}
 	panic("the contender does not finish: see bin/compare.log")
+}
+
+// waitUntilQuiet returns the usage of a process when it was last busy. Busy means more than 2 ms of CPU time in an interval,
+// which allows for a Lease renewal. It returns 30 intervals after the start of the last such one.
+func (c *cluster) waitUntilQuiet(p *process) row {
+	const interval, busySeconds, intervals = 25 * time.Millisecond, 0.002, 30
+	usage := c.usage(p)
+	cpu := usage[clientCPU]
+	for left := intervals; left > 0; left-- {
+		time.Sleep(interval)
+		previous := cpu
+		cpu = cpuSeconds(p.Process.Pid)
+		if cpu-previous > busySeconds {
+			usage, left = c.usage(p), intervals
+		}
+	}
+	usage[clientCPU] = cpuSeconds(p.Process.Pid) // includes any work below the threshold
+	return usage
 }
 
 // usage reads the clock and /proc. p is nil for a process that is about to start.

@@ -59,6 +59,7 @@ func main() {
 
 type reconciler struct{ client.Client }
 
+// configMapUsers returns the WebApps that refer to a ConfigMap.
 func (r reconciler) configMapUsers(ctx context.Context, o client.Object) (requests []ctrl.Request) {
 	var apps v1alpha1.WebAppList
 	runtime.HandleError(r.List(ctx, &apps, client.InNamespace(o.GetNamespace()), client.MatchingFields{"configRef": o.GetName()}))

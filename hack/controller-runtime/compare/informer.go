@@ -1,15 +1,12 @@
 package main
 
 import (
-	"context"
-	"flag"
 	"fmt"
 	"log"
 	"os"
 	"os/signal"
 	"strings"
 	"syscall"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,13 +17,16 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-const pods, transformedPods, customResources = "Pods", "Pods with a Transform", "custom resources"
+// What an informer caches, as the tables name it.
+const (
+	pods            = "Pods"
+	transformedPods = "Pods with a Transform"
+	customResources = "custom resources"
+)
 
 // compareInformers measures a process from its start until its informer has synced, and then one consistency check.
 func compareInformers() {
@@ -39,9 +39,9 @@ func compareInformers() {
 			for _, name := range []string{ours, "client-go"} {
 				before := c.usage(nil)
 				p := c.start(os.Args[0], "run-informer", name, kind)
-				defer p.stop()
+				defer p.stop() // in case of a panic
 				if cached := must(p.stdout.ReadString('\n')); cached != fmt.Sprintln(*objects) {
-					log.Panicf("want %d objects, %s has cached %s", *objects, name, cached)
+					log.Panicf("%s: got %q cached objects, want %d", name, cached, *objects)
 				}
 				syncs.add(kind, name, c.usage(p).since(before))
 				if name == ours && kind != transformedPods {
@@ -55,6 +55,7 @@ func compareInformers() {
 	checks.print("One consistency check", kinds, elapsed, clientCPU, serverCPU, peakRSS, requests)
 }
 
+// measureCheck has the informer of p check its consistency once.
 func (c *cluster) measureCheck(p *process) row {
 	lists := c.serverMetric(serverLists)
 	c.settle(p, func() bool { return true }) // lets the garbage collection of the first sync finish
@@ -82,8 +83,7 @@ func (c *cluster) createPodAndRoute(i int) {
 
 // runInformer is the measured process. It prints the size of its cache once that has synced, and checks its consistency
 // on SIGUSR1. Both contenders have the namespace index, and keep managedFields unless the Transform drops them.
-func runInformer() {
-	name, kind := flag.Arg(1), flag.Arg(2)
+func runInformer(name, kind string) {
 	config := must(clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG")))
 	indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
 	var i cache.SharedIndexInformer
@@ -114,56 +114,4 @@ func runInformer() {
 	for range signals {
 		i.(*informer.Informer).CheckConsistency()
 	}
-}
-
-// compareShards reconciles the same objects with three shards, and with one process that ignores the shard label.
-func compareShards() {
-	c, all, shards := startCluster(), results{}, []string{"a", "b", "c"}
-	defer c.Stop()
-	n := len(shards) * *shardSize
-	for i := range n {
-		meta := metav1.ObjectMeta{Name: fmt.Sprint(i), Labels: map[string]string{informer.ShardLabel: shards[i%len(shards)]}}
-		must(c.kube.CoreV1().ConfigMaps("default").Create(ctx, &corev1.ConfigMap{ObjectMeta: meta}, metav1.CreateOptions{}))
-	}
-	for range *rounds {
-		all.add("from process start", ours, c.measureShards(n, shards...))
-		all.add("from process start", "unsharded", c.measureShards(n, "*"))
-	}
-	all.print("Three shards, with a Reconcile that waits 100 ms", []string{"from process start"}, throughput)
-}
-
-// measureShards measures from the start of the processes until each has reconciled its share of n objects.
-func (c *cluster) measureShards(n int, shards ...string) row {
-	began, reconciled := time.Now(), map[string]bool{}
-	processes := make([]*process, len(shards))
-	for i, shard := range shards {
-		processes[i] = c.start(os.Args[0], "run-shard", shard)
-		defer processes[i].stop()
-	}
-	for i := range n {
-		reconciled[must(processes[i%len(shards)].stdout.ReadString('\n'))] = true
-	}
-	if len(reconciled) != n {
-		log.Panicf("%d reconciles covered only %d objects", n, len(reconciled))
-	}
-	return row{throughput: float64(n) / time.Since(began).Seconds()}
-}
-
-// runShard is the measured process. It prints each key that it has reconciled.
-func runShard() {
-	o := manager.NewOptions("compare", new(flag.FlagSet))
-	o.Shard, o.Namespaces = flag.Arg(1), []string{"default"}
-	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", "", ""
-	m, resource := must(manager.New(o)), corev1.SchemeGroupVersion.WithResource("configmaps")
-	setUp := func(scope *informer.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
-		configMaps := informer.Namespaced[*corev1.ConfigMap](scope, resource, informer.Options{Sharded: true})
-		configMaps.AddEventHandler(q.EnqueueSelf())
-		return configMaps, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
-			time.Sleep(100 * time.Millisecond)
-			fmt.Println(key)
-			return controller.Result{}, nil
-		}
-	}
-	check(m.Add(ctx, "wait", controller.Options{}, setUp))
-	log.Fatal("stopped: ", m.Run(ctx))
 }
