@@ -1,4 +1,4 @@
-// Package operator is an operator on controller-runtime, with Steadwatch's informers and without.
+// Package operator tests an operator on controller-runtime, with Steadwatch's informers and without.
 package operator
 
 import (

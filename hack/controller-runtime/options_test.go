@@ -83,7 +83,7 @@ func TestFirstGetLeavesNothingInTheCache(t *testing.T) {
 	c, err := cache.New(f.config, cache.Options{NewInformer: informer.NewInformerFunc(f.config, informer.Options{})})
 	must(t, err)
 	runUntilCleanup(t, c.Start)
-	c.WaitForCacheSync(withTimeout(t))
+	waitForSync(t, c)
 	labeled := &networking.ApplicationRoute{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"of": "the caller"}}}
 	for _, route := range []*networking.ApplicationRoute{labeled, {}} {
 		must(t, c.Get(withTimeout(t), f.key("a"), route))
@@ -100,6 +100,13 @@ func withTimeout(t *testing.T) context.Context {
 	return ctx
 }
 
+func waitForSync(t *testing.T, c cache.Cache) {
+	t.Helper()
+	if !c.WaitForCacheSync(withTimeout(t)) {
+		t.Fatal("got a timeout, want the cache to sync")
+	}
+}
+
 // startCache returns a running cache with an index of routes by hostname.
 func startCache(t *testing.T, f *fixture, options cache.Options) cache.Cache {
 	t.Helper()
@@ -108,7 +115,7 @@ func startCache(t *testing.T, f *fixture, options cache.Options) cache.Cache {
 	hostnames := func(o client.Object) []string { return o.(*networking.ApplicationRoute).Spec.Hostnames }
 	must(t, c.IndexField(t.Context(), &networking.ApplicationRoute{}, "hostname", hostnames))
 	runUntilCleanup(t, c.Start)
-	c.WaitForCacheSync(withTimeout(t))
+	waitForSync(t, c)
 	return c
 }
 

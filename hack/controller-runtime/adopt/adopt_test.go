@@ -64,11 +64,11 @@ func TestUndecodableObjectIsReported(t *testing.T) {
 		f.storeFoo("bad", "2")
 		f.waitForMetric(p, "undecodable_objects", "0")
 		f.waitForList(p, "bad", "good")
-		f.waitForOneEvent()
+		f.waitForOneEvent() // still, although two replicas have seen the object
 	})
 }
 
-// It takes the default idle timeout of 30 seconds.
+// This test waits for the default idle timeout of 30 seconds.
 func TestSilentWatchIsCounted(t *testing.T) {
 	forEachOperator(t, func(f *fixture, newOperator func(environment) (operator, error)) {
 		p := f.start(newOperator)
@@ -90,10 +90,14 @@ func (f *fixture) waitForList(p process, want ...string) {
 	f.Helper()
 	poll.Eventually(f, "the list of Foos", func() error {
 		got, err := p.completeList(f.Context())
-		if slices.Sort(got); err == nil && !slices.Equal(got, want) {
+		if err != nil {
+			return err
+		}
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			return fmt.Errorf("got %q, want %q", got, want)
 		}
-		return err
+		return nil
 	})
 }
 

@@ -1,4 +1,5 @@
 // Package adopt tests docs/adopt.md, which quotes this file: an operator of each of three kinds adopts the informers.
+// The variables at the start of each function exist so that the quoted lines read as they would in an operator's main.
 package adopt
 
 import (
@@ -27,6 +28,7 @@ import (
 var fooResource = api.SchemeGroupVersion.WithResource("foos")
 
 // environment is what an operator has before it adopts the informers.
+// The variables at the start of each function exist so that the quoted lines read as they would in an operator's main.
 type environment struct {
 	config    *rest.Config
 	namespace string
@@ -112,7 +114,7 @@ func withoutFactory(e environment) (operator, error) {
 		return operator{}, err
 	}
 
-	var _ cache.SharedIndexInformer = foos
+	var _ cache.SharedIndexInformer = foos // as the page claims
 	run := func(ctx context.Context) error {
 		foos.RunWithContext(ctx)
 		return nil
