@@ -80,12 +80,3 @@ func metricsInAlerts(t *testing.T) []string {
 		return name == "steadwatch_shard_objects" || name == "steadwatch_objects_not_ready"
 	})
 }
-
-func read(t *testing.T, file string) string {
-	t.Helper()
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(content)
-}

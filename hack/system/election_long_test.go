@@ -73,7 +73,7 @@ func TestFlowSchemaKeepsTheLeaderWhileItsPriorityLevelIsFull(t *testing.T) {
 				f.waitForFlowSchema()
 			}
 			p := f.runInstalled("steadwatch")
-			f.waitForCanary(p, "")
+			f.waitForCanary(p.metrics, "")
 			exited := make(chan error, 1)
 			go func() { exited <- p.wait() }()
 

@@ -12,7 +12,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -27,19 +26,6 @@ import (
 	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
-
-// runUntilCleanup runs a manager, which must still be the leader when the test ends.
-func (f *fixture) runUntilCleanup(m *manager.Manager) {
-	var running sync.WaitGroup
-	running.Go(func() { f.check("Run", m.Run(f.Context())) })
-	f.Cleanup(running.Wait)
-}
-
-// waitForCanaryOf waits until a watch has delivered a write of the canary, which only a leader makes.
-func (f *fixture) waitForCanaryOf(o *manager.Options, labels string) {
-	f.Helper()
-	f.waitForCanary(&process{metrics: o.MetricsAddress}, labels)
-}
 
 // behindFailingServer returns the config of a load balancer with two API servers. After fail, the connections that are
 // open lead to broken, and new ones to the control plane.
@@ -91,8 +77,8 @@ func TestLeaderAndItsWritesLeaveAFailingAPIServer(t *testing.T) {
 				_, err := client.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
 				return err
 			}
-			f.runUntilCleanup(m)
-			f.waitForCanaryOf(o, "")
+			f.runManager(m)
+			f.waitForCanary(o.MetricsAddress, "")
 			f.must(write("before"))
 
 			fail()
@@ -109,16 +95,6 @@ func TestLeaderAndItsWritesLeaveAFailingAPIServer(t *testing.T) {
 			f.check("the first write after the renewal", write("after"))
 		})
 	}
-}
-
-// installedCredentials returns the config of the service account that a Deployment of the manifests has.
-func (f *fixture) installedCredentials(name string) *rest.Config {
-	f.Helper()
-	deployment, err := f.kube.AppsV1().Deployments("steadwatch-system").Get(f.Context(), name, metav1.GetOptions{})
-	f.must(err)
-	config, err := f.control.ServiceAccountConfig(f.Context(), deployment.Namespace, deployment.Spec.Template.Spec.ServiceAccountName)
-	f.must(err)
-	return config
 }
 
 // waitForFlowSchema waits until the API server applies the FlowSchema of the manifests, and returns its UID.
@@ -154,22 +130,20 @@ func TestFlowSchemaMatchesOnlyTheRequestsForLeases(t *testing.T) {
 			f := newFixture(t, control)
 			o := f.managerOptions()
 			o.Config, o.Shard, o.LeaderElectionNamespace = f.installedCredentials(test.deployment), test.shard, "steadwatch-system"
-			o.Config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-				return roundTripper(func(r *http.Request) (*http.Response, error) {
-					response, err := next.RoundTrip(r)
-					if err == nil {
-						matched := response.Header.Get(flowcontrolv1.ResponseHeaderMatchedFlowSchemaUID) == uid
-						what := fmt.Sprintf("whether the FlowSchema matches %s %s", r.Method, r.URL)
-						f.check(what, equal(matched, strings.Contains(r.URL.Path, "/leases")))
-					}
-					return response, err
-				})
-			})
+			o.Config.Wrap(interceptor(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+				response, err := next.RoundTrip(r)
+				if err == nil {
+					matched := response.Header.Get(flowcontrolv1.ResponseHeaderMatchedFlowSchemaUID) == uid
+					what := fmt.Sprintf("whether the FlowSchema matches %s %s", r.Method, r.URL)
+					f.check(what, equal(matched, strings.Contains(r.URL.Path, "/leases")))
+				}
+				return response, err
+			}).wrap)
 			m, err := manager.New(o)
 			f.must(err)
 
-			f.runUntilCleanup(m)
-			f.waitForCanaryOf(o, test.metricLabels)
+			f.runManager(m)
+			f.waitForCanary(o.MetricsAddress, test.metricLabels)
 			_, err = kubernetes.NewForConfigOrDie(m.Config).CoreV1().Services(f.ns).List(t.Context(), metav1.ListOptions{})
 			f.must(err)
 		})

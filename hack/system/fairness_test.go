@@ -55,19 +55,10 @@ func TestOtherTenantsConvergeWhileADependencyHangsForOne(t *testing.T) {
 			return err
 		}
 		_, queued, _ := strings.Cut(queue, "Queued ")
-		next := strings.Fields(queued)[1] // it still starts if a worker has yet to return from the healthy tenant
+		next := strings.Fields(queued)[1] // read anew each time: a worker that returns from the healthy tenant takes this key
 		return contains(get("http://"+o.DebugAddress+"/debug/explain?key="+next),
 			"has waited for a worker", "the workers are held by "+stuck.ns+"/")
 	})
-}
-
-func (f *fixture) createLabeledConfigMaps(count int, labels map[string]string) {
-	f.Helper()
-	for range count {
-		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "m-", Labels: labels}}
-		_, err := f.configMaps().Create(f.Context(), m, metav1.CreateOptions{})
-		f.must(err)
-	}
 }
 
 // runProvisioner runs a manager until the test ends. Its controller calls url for each selected ConfigMap, and labels it.
@@ -92,8 +83,5 @@ func (f *fixture) runProvisioner(o *manager.Options, selector, url string) {
 		return primary, provision
 	}
 	f.must(m.Add(f.Context(), "provisioner", controller.Options{}, setUp))
-
-	ended := make(chan error, 1)
-	go func() { ended <- m.Run(f.Context()) }()
-	f.Cleanup(func() { f.check("the result of Run", <-ended) })
+	f.runManager(m)
 }

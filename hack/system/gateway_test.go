@@ -111,8 +111,7 @@ func TestRouteMovesToAnotherShard(t *testing.T) {
 	p := f.runBinary(f.control.KubeconfigFile())
 	explanation := "http://" + p.debug + "/debug/explain?kind=applicationroute&key=" + f.ns + "/web"
 	move := func(shard, spec string) {
-		patch := fmt.Appendf(nil, `{"metadata": {"labels": {%q: %s}}, "spec": %s}`, informer.ShardLabel, shard, spec)
-		_, err := f.applicationRoutes().Patch(t.Context(), "web", types.MergePatchType, patch, metav1.PatchOptions{})
+		_, err := f.applicationRoutes().Patch(t.Context(), "web", types.MergePatchType, shardMove(shard, spec), metav1.PatchOptions{})
 		f.must(err)
 	}
 	f.createService("shop", 80)
@@ -120,7 +119,7 @@ func TestRouteMovesToAnotherShard(t *testing.T) {
 	f.reportAsGateway(accepted, "", "")
 	f.waitForRouteCondition("Ready", "True Accepted")
 
-	move(`"blue"`, `{"tlsSecret": "tls"}`)
+	move("blue", `{"tlsSecret": "tls"}`)
 	f.waitForResponse(explanation, `blocked: it belongs to shard "blue", which is not running`)
 	f.runBinary(f.control.KubeconfigFile(), "--shard=blue")
 	f.waitForResponse(explanation, `unknown: it belongs to shard "blue", whose leader is `)
@@ -129,7 +128,7 @@ func TestRouteMovesToAnotherShard(t *testing.T) {
 		return r.Labels[informer.ShardLabel] == "blue" && r.Generation == 1
 	})
 
-	move("null", `{"tlsSecret": null}`)
+	move("", `{"tlsSecret": null}`)
 	f.waitForRouteCondition("Ready", "True Accepted")
 	poll.Eventually(t, "the other shard's ListenerSet to be pruned", func() error {
 		return notFound(f.gatewayAPI().ListenerSets(f.ns).Get(t.Context(), "web", metav1.GetOptions{}))

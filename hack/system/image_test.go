@@ -23,7 +23,6 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 )
@@ -86,9 +85,7 @@ func startRegistry(t *testing.T) string {
 func (f *fixture) deploy(variables ...string) corev1.PodSpec {
 	f.Helper()
 	stdout(f, f.asAdmin("make", append([]string{"-C", "../..", "deploy"}, variables...)...))
-	d, err := f.kube.AppsV1().Deployments("steadwatch-system").Get(f.Context(), "steadwatch", metav1.GetOptions{})
-	f.must(err)
-	return d.Spec.Template.Spec
+	return f.installedPod("steadwatch")
 }
 
 // pull pulls an image by a reference that must have a digest.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 	"github.com/steadwatch/steadwatch/hack/poll"
@@ -116,16 +116,24 @@ func (f *fixture) install(resource, component string) {
 func (f *fixture) runInstalled(name string) *process {
 	f.Helper()
 	f.waitForAuthorizer()
-	const namespace = "steadwatch-system"
-	deployment, err := f.kube.AppsV1().Deployments(namespace).Get(f.Context(), name, metav1.GetOptions{})
+	flags := []string{"--namespaces=", "--leader-election-namespace=steadwatch-system", "--watch-canary-interval=1s"}
+	return f.runBinary(f.kubeconfigOf(f.installedCredentials(name)), append(flags, f.installedPod(name).Containers[0].Args...)...)
+}
+
+// installedPod returns the pod of a Deployment of the manifests.
+func (f *fixture) installedPod(name string) corev1.PodSpec {
+	f.Helper()
+	deployment, err := f.kube.AppsV1().Deployments("steadwatch-system").Get(f.Context(), name, metav1.GetOptions{})
 	f.must(err)
-	pod := deployment.Spec.Template.Spec
-	credentials, err := f.control.ServiceAccountConfig(f.Context(), namespace, pod.ServiceAccountName)
+	return deployment.Spec.Template.Spec
+}
+
+// installedCredentials returns the config of that pod's service account.
+func (f *fixture) installedCredentials(name string) *rest.Config {
+	f.Helper()
+	config, err := f.control.ServiceAccountConfig(f.Context(), "steadwatch-system", f.installedPod(name).ServiceAccountName)
 	f.must(err)
-	kubeconfig := filepath.Join(f.TempDir(), "kubeconfig")
-	f.must(f.control.WriteKubeconfig(kubeconfig, credentials))
-	flags := []string{"--namespaces=", "--leader-election-namespace=" + namespace, "--watch-canary-interval=1s"}
-	return f.runBinary(kubeconfig, append(flags, pod.Containers[0].Args...)...)
+	return config
 }
 
 // tryEverything has the process make every kind of request.
@@ -133,16 +141,14 @@ func (f *fixture) tryEverything(p *process, listsSecrets bool) {
 	f.Helper()
 	f.createApp(func(s *v1alpha1.WebAppSpec) { s.Port = 80 })
 	f.waitForCondition("Progressing", "True RollingOut")
-	f.explainsPod(p)
+	f.expectPodExplained(p)
 	f.rollOut()
 	f.waitForCondition("Ready", "True Available")
 
 	f.createRoute("web", "tls", "web")
 	if listsSecrets {
 		f.waitForRouteCondition("DependenciesReady", "False SecretMissing")
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tls"}}
-		_, err := f.kube.CoreV1().Secrets(f.ns).Create(f.Context(), secret, metav1.CreateOptions{})
-		f.must(err)
+		f.createSecret("tls")
 	}
 	f.reportAsGateway(accepted, accepted, accepted)
 	f.waitForRouteCondition("Ready", "True Accepted")
@@ -158,23 +164,24 @@ func (f *fixture) tryEverything(p *process, listsSecrets bool) {
 	f.waitForDeployment("drained", hasReplicas(0))
 	f.rollOut()
 	f.waitUntilAppIsGone()
-	f.waitForCanary(p, "")
+	f.waitForCanary(p.metrics, "")
 }
 
-// waitForCanary waits until the metric with these labels says that a watch has delivered a write of the canary.
-func (f *fixture) waitForCanary(p *process, labels string) {
+// waitForCanary waits until the metric with these labels says that a watch has delivered a write of the canary, which only a
+// leader makes.
+func (f *fixture) waitForCanary(metricsAddress, labels string) {
 	f.Helper()
 	metric := "\nsteadwatch_canary_last_observed_timestamp_seconds" + labels + " "
 	poll.Eventually(f, "the canary", func() error {
-		if strings.Contains(f.waitForResponse("http://"+p.metrics+"/metrics", metric), metric+"0\n") {
+		if strings.Contains(f.waitForResponse("http://"+metricsAddress+"/metrics", metric), metric+"0\n") {
 			return errors.New("got the timestamp 0, want that of an observed write")
 		}
 		return nil
 	})
 }
 
-// explainsPod asks why a pod does not start.
-func (f *fixture) explainsPod(p *process) {
+// expectPodExplained creates a pod that does not start, and waits until explain says why.
+func (f *fixture) expectPodExplained(p *process) {
 	f.Helper()
 	pods := f.kube.CoreV1().Pods(f.ns)
 	pod, err := pods.Create(f.Context(), &corev1.Pod{

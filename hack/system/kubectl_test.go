@@ -32,7 +32,7 @@ import (
 // it, and another manager.
 func TestKubectl(t *testing.T) {
 	t.Parallel()
-	controlplane.Binary(t, "kubectl")
+	controlplane.Binary(t, "kubectl") // skips the test early if that is missing
 	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{}))
 	plugin := built(t, pluginProgram)
 	expect := func(args string, exitCode int, want string) {
@@ -145,9 +145,7 @@ func (f *fixture) runNamespaceManager(name string) string {
 		}
 	}
 	f.must(m.Add(f.Context(), name, controller.Options{}, setUp))
-	stopped := make(chan error)
-	go func() { stopped <- m.Run(f.Context()) }()
-	f.Cleanup(func() { f.must(<-stopped) })
+	f.runManager(m)
 	return o.MetricsAddress
 }
 
@@ -187,6 +185,7 @@ func (f *fixture) startKubelet(podName string) *atomic.Int32 {
 	return &connections
 }
 
+// forwardStream connects a data stream to the local port that it asks for.
 func forwardStream(stream httpstream.Stream, replySent <-chan struct{}) error {
 	go func() {
 		<-replySent

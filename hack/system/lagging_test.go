@@ -66,9 +66,7 @@ func (f *fixture) startLaggingShard(shard string) *laggingShard {
 		return c.Primary(), c.Reconcile
 	}
 	f.must(m.Add(f.Context(), "route", options(1), setUpRoute))
-	var running sync.WaitGroup
-	f.Cleanup(running.Wait)
-	running.Go(func() { f.check("run the manager", m.Run(f.Context())) })
+	f.runManager(m)
 	s.catchUp()
 	return s
 }

@@ -19,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/hack/poll"
@@ -214,25 +213,6 @@ func TestForbiddenKindHoldsUpOnlyItsObject(t *testing.T) {
 
 	f.must(f.control.Apply(t.Context(), []byte(strings.Replace(rbac, "services", "services, secrets", 1))))
 	waitForOutcome("secrets", "error: <nil>")
-}
-
-var secretResource = corev1.SchemeGroupVersion.WithResource("secrets")
-
-// newBareManager returns a Manager for the fixture's namespace, without Leases and servers.
-func (f *fixture) newBareManager(config *rest.Config) *manager.Manager {
-	f.Helper()
-	m, err := manager.New(&manager.Options{
-		Name: "platform", Config: config, Namespaces: []string{f.ns}, DisableLeaderElection: true, DisableCanary: true,
-	})
-	f.must(err)
-	return m
-}
-
-// runManager runs m until the test ends.
-func (f *fixture) runManager(m *manager.Manager) {
-	result := make(chan error, 1)
-	go func() { result <- m.Run(f.Context()) }()
-	f.Cleanup(func() { f.check("Run", <-result) })
 }
 
 func serve(handler http.Handler, path string) *httptest.ResponseRecorder {

@@ -45,15 +45,6 @@ func syncedInformer[T informer.Type](f *fixture, config *rest.Config, r schema.G
 	return i
 }
 
-func (f *fixture) createConfigMaps(count int, data string) {
-	f.Helper()
-	for range count {
-		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "m-"}, Data: map[string]string{"k": data}}
-		_, err := f.configMaps().Create(f.Context(), m, metav1.CreateOptions{})
-		f.must(err)
-	}
-}
-
 // freeForm is another Go type for the loose CRD of ApplicationRoutes.
 type freeForm struct {
 	metav1.PartialObjectMetadata `json:",inline"`

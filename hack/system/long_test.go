@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -48,14 +47,6 @@ func (f *fixture) startProxy(server *rest.Config) *faultproxy.Proxy {
 	f.must(err)
 	f.Cleanup(proxy.Close)
 	return proxy
-}
-
-// kubeconfigOf returns a file for runBinary.
-func (f *fixture) kubeconfigOf(config *rest.Config) string {
-	f.Helper()
-	file := filepath.Join(f.TempDir(), "kubeconfig")
-	f.must(f.control.WriteKubeconfig(file, config))
-	return file
 }
 
 // timeUntil returns how long it takes until check returns nil, or the last error once limit has passed. It polls less

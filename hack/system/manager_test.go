@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/hack/poll"
@@ -22,11 +23,29 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
+// managerOptions are the defaults of cmd/controller, for the fixture's namespace and with free ports.
 func (f *fixture) managerOptions() *manager.Options {
 	o := manager.NewOptions("steadwatch", new(flag.FlagSet))
 	o.Config, o.Namespaces, o.LeaderElectionNamespace = f.control.Config(), []string{f.ns}, f.ns
 	o.HealthAddress, o.MetricsAddress, o.DebugAddress = freeAddress(f), freeAddress(f), ""
 	return o
+}
+
+// newBareManager returns a Manager for the fixture's namespace, without Leases and servers.
+func (f *fixture) newBareManager(config *rest.Config) *manager.Manager {
+	f.Helper()
+	m, err := manager.New(&manager.Options{
+		Name: "platform", Config: config, Namespaces: []string{f.ns}, DisableLeaderElection: true, DisableCanary: true,
+	})
+	f.must(err)
+	return m
+}
+
+// runManager runs m until the test ends. Run must not fail, as it does if m loses its Lease.
+func (f *fixture) runManager(m *manager.Manager) {
+	result := make(chan error, 1)
+	go func() { result <- m.Run(f.Context()) }()
+	f.Cleanup(func() { f.check("the result of Run", <-result) })
 }
 
 // The manager waits for an informer that has no handler, but only in its namespace. A reconcile that hangs does not
@@ -47,7 +66,7 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 	f.must(err)
 	reconciled := make(chan string, 10)
 	setUp := func(scope *informer.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
-		informer.Namespaced[*corev1.Secret](scope, corev1.SchemeGroupVersion.WithResource("secrets"), informer.Options{})
+		informer.Namespaced[*corev1.Secret](scope, secretResource, informer.Options{})
 		primary := informer.Namespaced[*corev1.ConfigMap](scope, configMaps, informer.Options{})
 		primary.AddEventHandler(queue.EnqueueSelf())
 		return primary, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {

@@ -35,7 +35,7 @@ func TestShardOverlay(t *testing.T) {
 	f.applyWebApp("web", "steadwatch.tejo.dev/shard: blue", "replicas: 2")
 	f.rollOut()
 	f.waitForCondition("Ready", "True Available")
-	f.waitForCanary(p, `{shard="blue"}`)
+	f.waitForCanary(p.metrics, `{shard="blue"}`)
 
 	// No Role names the Lease of a shard that was never deployed.
 	explanation := "http://" + p.debug + "/debug/explain?kind=webapp&key=" + f.ns

@@ -95,12 +95,12 @@ func (f *fixture) asAdmin(program string, args ...string) *exec.Cmd {
 	return command
 }
 
-// applyWebApp applies a WebApp. labels and spec are the fields of YAML flow mappings.
-func (f *fixture) applyWebApp(name, labels, spec string) {
-	f.Helper()
-	f.must(f.control.Apply(f.Context(), []byte(`
-apiVersion: platform.tejo.dev/v1alpha1
-kind: WebApp
-metadata: {name: `+name+`, namespace: `+f.ns+`, labels: {`+labels+`}}
-spec: {image: "web:1", `+spec+`}`)))
+// read returns the content of a file that must exist.
+func read(t *testing.T, file string) string {
+	t.Helper()
+	content, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
 }

@@ -6,22 +6,20 @@ import (
 	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/dynamic"
-
-	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 )
 
 // Helm 4 and Flux decide with kstatus whether a release has succeeded.
 func TestWebAppKstatus(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))
-	apps := dynamic.NewForConfigOrDie(f.control.Config()).Resource(v1alpha1.SchemeGroupVersion.WithResource("webapps"))
 	expect := func(want kstatus.Status) {
 		t.Helper()
-		app, err := apps.Namespace(f.ns).Get(t.Context(), "web", metav1.GetOptions{})
+		app, err := f.untypedApps().Get(t.Context(), "web", metav1.GetOptions{})
 		f.must(err)
-		if got, err := kstatus.Compute(app); err != nil || got.Status != want {
-			t.Errorf("kstatus computes %+v, %v, want %s", got, err, want)
+		got, err := kstatus.Compute(app)
+		f.must(err)
+		if got.Status != want {
+			t.Errorf("kstatus says %s (%s), want %s", got.Status, got.Message, want)
 		}
 	}
 	setDeploymentStatus := func(status string) {

@@ -10,10 +10,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/steadwatch/steadwatch/hack/controlplane"
-	"github.com/steadwatch/steadwatch/hack/poll"
 )
 
 func TestManyGeneratedTemplates(t *testing.T) {
@@ -39,12 +36,7 @@ spec: {hard: {requests.cpu: 4, requests.memory: 4Gi, limits.cpu: 4, limits.memor
 
 	f.must(control.ApplyFile(t.Context(), "../../manifests/samples/webapp-template.yaml"))
 	for _, name := range []string{"storefront", "help-center"} {
-		poll.Eventually(t, name+" to be Ready", func() error {
-			app, err := f.apps.Get(t.Context(), name, metav1.GetOptions{})
-			f.must(err)
-			_, err = matchCondition(app.Status.Conditions, "Ready", "True Available", app.Status.ObservedGeneration, app.Generation)
-			return err
-		})
+		f.waitForConditionOf(name, "Ready", "True Available")
 	}
 	f.createApp() // without a securityContext
 	f.waitForCondition("Stalled", "True FailedCreate")

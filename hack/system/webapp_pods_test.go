@@ -10,12 +10,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
 
 	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
 )
 
 // The test plays the Deployment controller and the kubelet, for one WebApp for each cause. It is long because the
@@ -39,15 +37,6 @@ func TestStatusNamesThePodAndItsCause(t *testing.T) {
 			return err
 		})
 	}
-	waitForReady := func(name, want string) (message string) {
-		poll.Eventually(t, "the status of "+name, func() error {
-			app, err := f.apps.Get(t.Context(), name, metav1.GetOptions{})
-			f.must(err)
-			message, err = matchCondition(app.Status.Conditions, "Ready", want, app.Status.ObservedGeneration, app.Generation)
-			return err
-		})
-		return message
-	}
 
 	f.startControllers()
 	for _, cause := range causes {
@@ -67,9 +56,9 @@ func TestStatusNamesThePodAndItsCause(t *testing.T) {
 		setDeploymentStatus(cause.Name, `{"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1}`)
 	}
 
-	apps := dynamic.NewForConfigOrDie(f.control.Config()).Resource(webapp.Resource).Namespace(f.ns)
+	apps := f.untypedApps()
 	for _, cause := range causes {
-		message := waitForReady(cause.Name, "False PodNotReady")
+		message := f.waitForConditionOf(cause.Name, "Ready", "False PodNotReady")
 		f.check(cause.Name, contains(message, "pod "+cause.Name+"-1: "+cause.Want, "For more: kubectl "))
 		poll.Eventually(t, "the Event of "+cause.Name, func() error {
 			events, err := f.kube.CoreV1().Events(f.ns).List(t.Context(),
@@ -90,6 +79,7 @@ func TestStatusNamesThePodAndItsCause(t *testing.T) {
 
 	for _, cause := range causes {
 		setDeploymentStatus(cause.Name, `{"readyReplicas": 1, "availableReplicas": 1}`)
-		f.check(cause.Name, equal(waitForReady(cause.Name, "True Available"), "all 1 pods are up to date and available"))
+		message := f.waitForConditionOf(cause.Name, "Ready", "True Available")
+		f.check(cause.Name, equal(message, "all 1 pods are up to date and available"))
 	}
 }

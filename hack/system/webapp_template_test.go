@@ -145,9 +145,7 @@ func TestRejectedTemplateLeavesChildrenAlone(t *testing.T) {
 			f.check("a patch", equal(write, "PATCH deployments/web 422"))
 		}
 	}
-	if got := f.getApp().Status.ReadyReplicas; got != 2 {
-		t.Errorf("%d ready replicas, want 2", got)
-	}
+	f.check("status.readyReplicas", equal(f.getApp().Status.ReadyReplicas, 2))
 }
 
 func TestConfigMapOfTemplateRollsPods(t *testing.T) {
@@ -220,12 +218,9 @@ func TestEditedPortsAndLabelsAreReverted(t *testing.T) {
 			return equality.Semantic.DeepEqual(d.Spec, want.Spec) && len(d.Labels) == len(want.Labels)
 		})
 	}
-	services := f.services()
-	_, err := services.Patch(t.Context(), "web", types.JSONPatchType,
-		[]byte(`[{"op": "add", "path": "/spec/ports/0/port", "value": 9090}]`), metav1.PatchOptions{})
-	f.must(err)
+	f.patchService(types.JSONPatchType, `[{"op": "add", "path": "/spec/ports/0/port", "value": 9090}]`)
 	poll.Eventually(t, "the Service's port to be reverted", func() error {
-		s, err := services.Get(t.Context(), "web", metav1.GetOptions{})
+		s, err := f.services().Get(t.Context(), "web", metav1.GetOptions{})
 		f.must(err)
 		if ports := s.Spec.Ports; len(ports) != 1 || ports[0].Port != 8080 {
 			return fmt.Errorf("got %+v, want only port 8080", ports)
@@ -252,8 +247,7 @@ func TestFightOverAFieldSettles(t *testing.T) {
 	})
 
 	// Other fields, and the other child, are still looked after. How the fight goes on is tested on a fake clock.
-	_, err := f.services().Patch(t.Context(), "web", types.MergePatchType, []byte(`{"spec":{"selector":{"x":"y"}}}`), metav1.PatchOptions{})
-	f.must(err)
+	f.patchService(types.MergePatchType, `{"spec":{"selector":{"x":"y"}}}`)
 	poll.Eventually(t, "the Service to be reverted", func() error {
 		s, err := f.services().Get(t.Context(), "web", metav1.GetOptions{})
 		f.must(err)

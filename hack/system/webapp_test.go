@@ -17,13 +17,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/utils/ptr"
 
 	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
 )
 
 func TestConvergesAndThenWritesNothing(t *testing.T) {
@@ -126,14 +123,13 @@ func TestDriftIsReverted(t *testing.T) {
 	f.expectWrites()
 
 	services := f.services()
-	_, err := services.Patch(t.Context(), "web", types.MergePatchType, []byte(`{"spec":{"selector":{"x":"y"}}}`), metav1.PatchOptions{})
-	f.must(err)
+	f.patchService(types.MergePatchType, `{"spec":{"selector":{"x":"y"}}}`)
 	poll.Eventually(t, "our selector and no other", func() error {
 		s, err := services.Get(t.Context(), "web", metav1.GetOptions{})
 		f.must(err)
 		return equal(toJSON(s.Spec.Selector), `{"platform.tejo.dev/webapp":"web"}`)
 	})
-	f.must(f.deployments().Delete(t.Context(), "web", metav1.DeleteOptions{PropagationPolicy: ptr.To(metav1.DeletePropagationBackground)}))
+	f.must(f.deployments().Delete(t.Context(), "web", metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)}))
 	f.must(services.Delete(t.Context(), "web", metav1.DeleteOptions{}))
 	f.waitForDeployment("a new one", func(next *appsv1.Deployment) bool { return next.UID != d.UID })
 	poll.Eventually(t, "a new Service", func() error {
@@ -146,8 +142,8 @@ func TestReplicasBelongToWhoeverSetsThem(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))
 	f.startControllers()
-	f.createApp(func(s *v1alpha1.WebAppSpec) { s.Replicas = ptr.To[int32](5) })
-	replicas := func(n int32, image string) {
+	f.createApp(func(s *v1alpha1.WebAppSpec) { s.Replicas = new(int32(5)) })
+	expectDeployment := func(n int32, image string) {
 		t.Helper()
 		f.waitForCondition("Ready", "False RollingOut")
 		f.settle()
@@ -155,28 +151,28 @@ func TestReplicasBelongToWhoeverSetsThem(t *testing.T) {
 			return *d.Spec.Replicas == n && d.Spec.Template.Spec.Containers[0].Image == image
 		})
 	}
-	replicas(5, "web:1")
+	expectDeployment(5, "web:1")
 	f.patchApp(`{"replicas": null}`)
-	replicas(5, "web:1")
+	expectDeployment(5, "web:1")
 	f.patchApp(`{"image": "web:2"}`)
-	replicas(5, "web:2")
+	expectDeployment(5, "web:2")
 	scale, err := f.deployments().GetScale(t.Context(), "web", metav1.GetOptions{})
 	f.must(err)
 	scale.Spec.Replicas = 7
 	_, err = f.deployments().UpdateScale(t.Context(), "web", scale, metav1.UpdateOptions{FieldManager: "autoscaler"})
 	f.must(err)
-	replicas(7, "web:2")
+	expectDeployment(7, "web:2")
 	f.patchApp(`{"image": "web:3"}`)
-	replicas(7, "web:3")
+	expectDeployment(7, "web:3")
 	f.patchApp(`{"replicas": 2}`)
-	replicas(2, "web:3")
+	expectDeployment(2, "web:3")
 
 	// Duplicate list keys, which a Deployment allows, must not hide who owns the replicas.
 	f.patchApp(`{"replicas": null}`)
 	twice := `[{"op": "add", "path": "/spec/template/spec/containers/0/env", "value": [{"name": "A"}, {"name": "A"}]}]`
 	f.patchDeployment(types.JSONPatchType, twice)
 	f.patchApp(`{"image": "web:4"}`)
-	replicas(2, "web:4")
+	expectDeployment(2, "web:4")
 }
 
 // newDeployment returns a Deployment that has nothing to do with a WebApp.
@@ -275,7 +271,7 @@ func TestOrphansAreNotDrained(t *testing.T) {
 	f.startControllers()
 	f.createApp()
 	f.waitForCondition("Ready", "False RollingOut")
-	f.must(f.apps.Delete(t.Context(), "web", metav1.DeleteOptions{PropagationPolicy: ptr.To(metav1.DeletePropagationOrphan)}))
+	f.must(f.apps.Delete(t.Context(), "web", metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationOrphan)}))
 	poll.Eventually(t, "our finalizer to be gone", func() error { return equal(toJSON(f.getApp().Finalizers), `["orphan"]`) })
 	f.waitForDeployment("untouched", hasReplicas(2))
 }
@@ -290,8 +286,7 @@ func TestOrphansAreAdopted(t *testing.T) {
 	f.createApp()
 	f.waitForCondition("Ready", "False RollingOut")
 	left := f.patchDeployment(types.MergePatchType, removeOwners) // as the garbage collector does
-	_, err := f.services().Patch(t.Context(), "web", types.MergePatchType, []byte(removeOwners), metav1.PatchOptions{})
-	f.must(err)
+	f.patchService(types.MergePatchType, removeOwners)
 	f.waitForCondition("Degraded", "True AlreadyExists")
 	f.must(f.apps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
 	f.waitUntilAppIsGone()
@@ -388,7 +383,7 @@ func TestErrorsBackOff(t *testing.T) {
 func TestUndecodableWebApp(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))
-	client := dynamic.NewForConfigOrDie(f.control.Config()).Resource(webapp.Resource).Namespace(f.ns)
+	client := f.untypedApps()
 	waitForReport := func() (message string) {
 		t.Helper()
 		var status v1alpha1.WebAppStatus
