@@ -26,6 +26,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 	networkingclient "github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/typed/networking/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 func (f *fixture) applicationRoutes() networkingclient.ApplicationRouteInterface {
@@ -78,17 +79,29 @@ func (f *fixture) createSecret(name string) {
 	f.waitUntilCached("secrets", name)
 }
 
-// waitUntilCached waits until the ApplicationRoute controller has an object, so that a route does not find it missing.
-func (f *fixture) waitUntilCached(resourceName, name string) {
+// routeInformer returns the informer that the ApplicationRoute controller has for a resource.
+func (f *fixture) routeInformer(resource string) *informer.Informer {
+	f.Helper()
+	for _, i := range f.controllers.routes.Informers {
+		if i.Resource().Resource == resource {
+			return i
+		}
+	}
+	f.Fatalf("got the informers %v, want one for %s", f.controllers.routes.Informers, resource)
+	return nil
+}
+
+// waitUntilCached waits until the ApplicationRoute controller has an object, so that a route does not find it missing. It does
+// nothing unless the controllers run in this process.
+func (f *fixture) waitUntilCached(resource, name string) {
 	f.Helper()
 	if f.controllers == nil {
 		return
 	}
-	poll.Eventually(f, resourceName+"/"+name+" to be cached", func() error {
-		for _, i := range f.controllers.routes.Informers {
-			if _, found, _ := i.GetStore().GetByKey(f.ns + "/" + name); i.String() == resourceName && !found {
-				return fmt.Errorf("got %q, want it among them", i.GetStore().ListKeys())
-			}
+	store := f.routeInformer(resource).GetStore()
+	poll.Eventually(f, resource+"/"+name+" to be cached", func() error {
+		if keys := store.ListKeys(); !slices.Contains(keys, f.ns+"/"+name) {
+			return fmt.Errorf("got %q, want it among them", keys)
 		}
 		return nil
 	})
@@ -423,12 +436,9 @@ func TestRouteDependencies(t *testing.T) {
 	expectReconciles("same", "web")
 	f.waitForRouteCondition("DependenciesReady", "True DependenciesFound")
 
-	for _, i := range f.controllers.informers {
-		if i.String() == "secrets" {
-			if cached := fmt.Sprint(i.GetStore().List()...); !strings.Contains(cached, "tls") || strings.Contains(cached, data) {
-				t.Errorf("got %s in the cache, want the Secret tls without its data", cached)
-			}
-		}
+	cached := fmt.Sprint(f.routeInformer("secrets").GetStore().List()...)
+	if !strings.Contains(cached, "tls") || strings.Contains(cached, data) {
+		t.Errorf("got %s in the cache, want the Secret tls without its data", cached)
 	}
 	f.settle()
 	f.stopControllers()

@@ -53,7 +53,11 @@ func TestInstall(t *testing.T) {
 func TestFlagsAreDocumented(t *testing.T) {
 	t.Parallel()
 	help := stdout(t, exec.Command(built(t, controllerProgram), "--help"))
-	for _, flag := range regexp.MustCompile(`(?m)^  -(\S+)`).FindAllStringSubmatch(string(help), -1) {
+	flags := regexp.MustCompile(`(?m)^  -(\S+)`).FindAllStringSubmatch(string(help), -1)
+	if len(flags) == 0 {
+		t.Fatalf("got no flag in the output of --help, want all:\n%s", help)
+	}
+	for _, flag := range flags {
 		if !strings.Contains(read(t, "../../docs/operate.md"), "-"+flag[1]) {
 			t.Errorf("docs/operate.md does not name --%s", flag[1])
 		}

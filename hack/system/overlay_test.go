@@ -18,6 +18,7 @@ func TestShardOverlay(t *testing.T) {
 
 	deployments, err := f.kube.AppsV1().Deployments("steadwatch-system").List(t.Context(), metav1.ListOptions{})
 	f.must(err)
+	f.check("the number of Deployments", equal(len(deployments.Items), 2))
 	for _, d := range deployments.Items {
 		budget, err := f.kube.PolicyV1().PodDisruptionBudgets(d.Namespace).Get(t.Context(), d.Name, metav1.GetOptions{})
 		f.must(err)

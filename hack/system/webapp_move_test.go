@@ -65,7 +65,12 @@ func TestDeploymentMovesInAndOutWithoutLosingItsEndpoints(t *testing.T) {
 	}
 	recipe := func(heading string) string {
 		_, section, _ := strings.Cut(read(t, "../../docs/webapp.md"), "## "+heading)
-		return strings.Split(section, "```")[1][len("sh"):]
+		_, rest, found := strings.Cut(section, "```sh")
+		if !found {
+			t.Fatalf("got no commands under %q in docs/webapp.md, want a block of sh", heading)
+		}
+		commands, _, _ := strings.Cut(rest, "```")
+		return commands
 	}
 	run("kubectl apply -f deployment.yaml && kubectl rollout status deployment/web")
 	version := f.waitForEndpoints("at first", "")
@@ -74,15 +79,15 @@ func TestDeploymentMovesInAndOutWithoutLosingItsEndpoints(t *testing.T) {
 	fromNowOn := metav1.ListOptions{LabelSelector: ofService, ResourceVersion: version}
 	changes, err := f.kube.DiscoveryV1().EndpointSlices(f.ns).Watch(t.Context(), fromNowOn)
 	f.must(err)
-	fewest := make(chan int)
+	history := make(chan []int, 1) // the number of ready endpoints after each change
 	go func() {
-		lowest := 2
+		var counts []int
 		for event := range changes.ResultChan() {
 			if slice, ok := event.Object.(*discoveryv1.EndpointSlice); ok {
-				lowest = min(lowest, len(readyPods(slice)))
+				counts = append(counts, len(readyPods(slice)))
 			}
 		}
-		fewest <- lowest
+		history <- counts
 	}()
 
 	run(recipe("Move a running Deployment in"))
@@ -91,8 +96,8 @@ func TestDeploymentMovesInAndOutWithoutLosingItsEndpoints(t *testing.T) {
 	f.waitForEndpoints("as a Deployment again", "")
 
 	changes.Stop()
-	if got := <-fewest; got == 0 {
-		t.Error("the Service had no ready endpoint at some time, want always one")
+	if counts := <-history; len(counts) == 0 || slices.Contains(counts, 0) {
+		t.Errorf("got changes to %v ready endpoints, want some changes, and none to 0", counts)
 	}
 	after, err := f.services().Get(t.Context(), "web", metav1.GetOptions{})
 	f.must(err)
