@@ -23,11 +23,7 @@ func extractCommand(t *testing.T, file string) string {
 func extractRules(t *testing.T, file string) string {
 	sed := exec.Command("sh", "-c", extractCommand(t, file))
 	sed.Dir = "../.."
-	rules, err := sed.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(rules)
+	return string(stdout(t, sed))
 }
 
 // testRules has promtool check the alerts and run test cases on them.
@@ -69,7 +65,7 @@ func TestEachAlertHasARunbook(t *testing.T) {
 		t.Errorf("got %d runbooks, want one for each of %d alerts", len(runbooks), alerts)
 	}
 	for _, runbook := range runbooks {
-		read(t, "../../"+runbook[1])
+		read(t, "../../"+runbook[1]) // fails if it does not exist
 	}
 }
 

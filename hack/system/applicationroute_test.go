@@ -42,7 +42,7 @@ func (f *fixture) gatewayAPI() gatewayclient.GatewayV1Interface {
 	return gatewayversioned.NewForConfigOrDie(f.control.Config()).GatewayV1()
 }
 
-// createRoute makes a route to port 80 of these Services. All have the same hostname: who gets it is for the gateway to say.
+// createRoute creates a route to port 80 of these Services. All routes have the same hostname: only a gateway would mind.
 func (f *fixture) createRoute(name, tlsSecret string, services ...string) {
 	f.Helper()
 	route := &networking.ApplicationRoute{ObjectMeta: metav1.ObjectMeta{Name: name},
@@ -184,6 +184,7 @@ func (f *fixture) reportAsGateway(httpRoute, listenerSet, listener string) {
 	})
 }
 
+// accepted is what a gateway reports of an HTTPRoute that works.
 const accepted = "Accepted=True ResolvedRefs=True"
 
 func TestRouteIsRendered(t *testing.T) {
@@ -219,7 +220,7 @@ spec:
 	f.expectWrites("PATCH listenersets/web 201", "PATCH httproutes/web 201", "PUT applicationroutes/web/status 200")
 	f.reportAsGateway(accepted, "Accepted=True Programmed=True", "Accepted=True Conflicted=False")
 	f.waitForRouteCondition("Ready", "True Accepted")
-	spec := func(o any, want string) {
+	expectSpec := func(o any, want string) {
 		t.Helper()
 		got, err := yaml.Marshal(o)
 		f.must(err)
@@ -228,7 +229,7 @@ spec:
 		}
 	}
 	httpRoute := f.waitForHTTPRoute("there", exists)
-	spec(httpRoute.Spec, `
+	expectSpec(httpRoute.Spec, `
 hostnames:
 - shop.example.com
 - '*.shop.example.com'
@@ -258,7 +259,7 @@ rules:
 `)
 	listenerSet, err := f.gatewayAPI().ListenerSets(f.ns).Get(t.Context(), "web", metav1.GetOptions{})
 	f.must(err)
-	spec(listenerSet.Spec, `
+	expectSpec(listenerSet.Spec, `
 listeners:
 - allowedRoutes:
     namespaces:

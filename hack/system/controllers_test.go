@@ -152,6 +152,7 @@ func isPatchOf(r *http.Request, object string) bool {
 	return r.Method == http.MethodPatch && strings.HasSuffix(r.URL.Path, "/"+object)
 }
 
+// logRequest is the interceptor that fills f.requests, and injects the fault of setFault.
 func (f *fixture) logRequest(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	l := &f.requests
 	l.mu.Lock()
@@ -192,6 +193,7 @@ func (f *fixture) waitUntilIdle() {
 	f.waitForQueues()
 }
 
+// compareCache returns nil if the informer has the same versions as the API server.
 func compareCache(ctx context.Context, client metadata.Interface, i *informer.Informer) error {
 	if i.CRDNotInstalled() {
 		return nil
@@ -214,6 +216,7 @@ func compareCache(ctx context.Context, client metadata.Interface, i *informer.In
 	return nil
 }
 
+// waitForQueues waits until every key is done, waits for its retry, or has failed for good.
 func (f *fixture) waitForQueues() {
 	f.Helper()
 	poll.Eventually(f, "the queues to be idle", func() error {
@@ -259,7 +262,8 @@ func (f *fixture) settle() []string {
 	return f.requests.takeWrites()
 }
 
-// expectWrites waits until the controllers have made these writes by themselves, and checks that they make no others.
+// expectWrites waits until the controllers have made these writes by themselves, and checks that they make no others, not even
+// if every object is reconciled again.
 func (f *fixture) expectWrites(want ...string) {
 	f.Helper()
 	poll.Eventually(f, "the writes", func() error {

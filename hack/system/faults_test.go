@@ -54,14 +54,14 @@ var faults = []fault{
 		if err := r.proxy.Up(); err != nil {
 			r.Errorf("restart the proxy: %v", err)
 		}
-		r.over()
+		r.endOutage()
 	}},
 	{"etcd is restored from a backup, and the API server restarted", 35 * time.Second, func(r *trial) {
 		backup, err := r.control.Snapshot(r.Context())
 		r.must(err)
 		time.Sleep(time.Minute) // of changes that will be lost
 		r.must(r.control.Restore(r.Context(), backup))
-		r.over()
+		r.endOutage()
 	}},
 	{"the permission for the canary's Lease is missing", 5 * time.Second, func(r *trial) {
 		r.proxy.Add(faultproxy.Rule{URL: "steadwatch-canary", Status: http.StatusForbidden})
@@ -93,7 +93,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// trial is one fault.
+// trial is the run of the controller under one fault.
 type trial struct {
 	*fixture
 	proxy      *faultproxy.Proxy
@@ -105,7 +105,7 @@ type trial struct {
 	waits   []time.Duration
 }
 
-// newTrial has a control plane of its own where the fault would hit others.
+// newTrial prepares a trial. With alone it has a control plane of its own, for a fault that would hit the other trials.
 func newTrial(t *testing.T, alone bool) *trial {
 	var control *controlplane.ControlPlane
 	if alone {
@@ -134,7 +134,7 @@ func (r *trial) measure(injected fault) {
 	injected.begin(r)
 	running.Wait()
 	for _, since := range r.changes {
-		r.waits = append(r.waits, time.Since(since)) // and still does
+		r.waits = append(r.waits, time.Since(since)) // these never reached the Deployment
 	}
 }
 
@@ -198,8 +198,8 @@ func (r *trial) observe(ctx context.Context) {
 	}
 }
 
-// over has what waits now count from now on: an outage itself is no news.
-func (r *trial) over() {
+// endOutage restarts the clock of each change that is still waiting, because no controller can work during an outage.
+func (r *trial) endOutage() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for n := range r.changes {

@@ -18,6 +18,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
+// untypedRoute returns an ApplicationRoute, which is undecodable if timeout is no duration.
 func untypedRoute(name, timeout string) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "networking.tejo.dev/v1alpha1",
@@ -31,6 +32,7 @@ func untypedRoute(name, timeout string) *unstructured.Unstructured {
 	}}
 }
 
+// What handlers and listers see of objects that are, become and stop being undecodable.
 func TestUndecodable(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))
@@ -51,8 +53,8 @@ func TestUndecodable(t *testing.T) {
 	}
 	_, err = cache.NewTypedSharedIndexInformer[*networking.ApplicationRoute](i).AddTypedEventHandler(handler)
 	f.must(err)
-	go i.RunWithContext(ctx)
-	expect := func(want string) {
+	f.runInformer(i)
+	expectEvent := func(want string) {
 		t.Helper()
 		poll.Eventually(t, "the handler to receive an event", func() error {
 			if len(received) == 0 {
@@ -62,7 +64,7 @@ func TestUndecodable(t *testing.T) {
 		})
 		f.check("the next event", equal(<-received, want))
 	}
-	get := func(name, want string) {
+	expectGet := func(name, want string) {
 		t.Helper()
 		o, err := listers.NewApplicationRouteLister(i.GetIndexer()).ApplicationRoutes(f.ns).Get(name)
 		var undecodable *informer.UndecodableError
@@ -87,23 +89,23 @@ func TestUndecodable(t *testing.T) {
 		_, err := routes.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
 		f.must(err)
 	}
-	expect("added good")
-	get("good", "5s")
-	get("bad", `/spec/timeout is "1": time: missing unit in duration "1"`)
+	expectEvent("added good")
+	expectGet("good", "5s")
+	expectGet("bad", `/spec/timeout is "1": time: missing unit in duration "1"`)
 	change("good", "7")
-	expect("updated good")
-	get("good", `/spec/timeout is "7": time: missing unit in duration "7"`)
+	expectEvent("updated good")
+	expectGet("good", `/spec/timeout is "7": time: missing unit in duration "7"`)
 	change("bad", "2s")
-	expect("added bad")
-	get("bad", "2s")
+	expectEvent("added bad")
+	expectGet("bad", "2s")
 	change("good", "8s")
-	expect("updated good")
-	get("good", "8s")
+	expectEvent("updated good")
+	expectGet("good", "8s")
 	change("good", "9")
-	expect("updated good")
+	expectEvent("updated good")
 	f.must(routes.Delete(ctx, "good", metav1.DeleteOptions{}))
-	expect("deleted good")
-	get("good", "not found")
+	expectEvent("deleted good")
+	expectGet("good", "not found")
 }
 
 // An object that leaves the selector while it is undecodable is gone, and one that comes into it is there.
@@ -122,7 +124,7 @@ func TestSelector(t *testing.T) {
 	f.must(err)
 	options := informer.Options{Namespace: f.ns, LabelSelector: "in=yes"}
 	i := syncedInformer[*networking.ApplicationRoute](f, f.control.Config(), applicationroute.Resource, options)
-	is := func(want string) {
+	waitFor := func(want string) {
 		t.Helper()
 		poll.Eventually(t, "the cached route", func() error {
 			_, err := listers.NewApplicationRouteLister(i.GetIndexer()).ApplicationRoutes(f.ns).Get("r")
@@ -138,15 +140,15 @@ func TestSelector(t *testing.T) {
 			return fmt.Errorf("got %s from the lister and found=%t from the store, want %q", fmt.Sprint(err), cached, want)
 		})
 	}
-	is("good")
+	waitFor("good")
 	patch(`{"spec":{"timeout":"1"}}`)
-	is("bad")
+	waitFor("bad")
 	patch(`{"metadata":{"labels":{"in":"no"}}}`)
-	is("gone")
+	waitFor("gone")
 	patch(`{"metadata":{"labels":{"in":"yes"}}}`)
-	is("bad")
+	waitFor("bad")
 	patch(`{"metadata":{"labels":{"in":"no"}},"spec":{"timeout":"1s"}}`)
-	is("gone")
+	waitFor("gone")
 	patch(`{"metadata":{"labels":{"in":"yes"}}}`)
-	is("good")
+	waitFor("good")
 }

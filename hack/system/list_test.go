@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -34,18 +35,25 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
+// runInformer runs an informer until the test ends, and then waits for it to stop.
+func (f *fixture) runInformer(i *informer.Informer) {
+	var running sync.WaitGroup
+	running.Go(func() { i.RunWithContext(f.Context()) })
+	f.Cleanup(running.Wait)
+}
+
 // syncedInformer runs an informer until the test ends, and waits for it to sync.
 func syncedInformer[T informer.Type](f *fixture, config *rest.Config, r schema.GroupVersionResource,
 	o informer.Options) *informer.Informer {
 	f.Helper()
 	i, err := informer.New[T](config, r, o)
 	f.must(err)
-	go i.RunWithContext(f.Context())
+	f.runInformer(i)
 	poll.Eventually(f, "the cache to sync", func() error { return equal(i.Status().Error, "") })
 	return i
 }
 
-// freeForm is another Go type for the loose CRD of ApplicationRoutes.
+// freeForm is a Go type for the loose CRD of ApplicationRoutes, with fields whose decoding can be made expensive.
 type freeForm struct {
 	metav1.PartialObjectMetadata `json:",inline"`
 	Spec                         struct {
@@ -258,7 +266,7 @@ func testShardSelector(f *fixture, serverFilters bool) {
 	}
 }
 
-// A generated factory's lister returns what it does without us, and an Update of a cached object loses nothing.
+// The namespace and the selector of a generated factory apply to our informers too. A cluster-scoped kind ignores the namespace.
 func TestIntoAFactoryForOneNamespaceAndLabel(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))
@@ -286,6 +294,7 @@ func TestIntoAFactoryForOneNamespaceAndLabel(t *testing.T) {
 	}
 }
 
+// A generated factory's lister returns the same with our informer as with client-go's, and an Update of a cached object loses nothing.
 func TestGeneratedFactory(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))
@@ -307,7 +316,9 @@ func TestGeneratedFactory(t *testing.T) {
 		factory.WaitForCacheSync(t.Context().Done())
 		all, err := lister.ConfigMaps(f.ns).List(labels.Everything())
 		f.must(err)
-		f.must(equal(len(all), 1))
+		if len(all) != 1 {
+			t.Fatalf("got %d ConfigMaps from the lister, want 1", len(all))
+		}
 		return all[0]
 	}
 	poll.Eventually(t, "the API server's cache, from which client-go may list", func() error {
@@ -329,7 +340,8 @@ func TestGeneratedFactory(t *testing.T) {
 			t.Errorf("with %s the lister returns %v, want %v", name, got, want)
 		}
 	}
-	for _, o.Transform = range []func(informer.Object){nil, informer.StripManagedFields} {
+	for _, transform := range []func(informer.Object){nil, informer.StripManagedFields} {
+		o.Transform = transform
 		cached := syncedInformer[*corev1.ConfigMap](f, config, configMaps, o).GetStore().List()[0].(*corev1.ConfigMap)
 		updated, err := f.configMaps().Update(t.Context(), cached.DeepCopy(), metav1.UpdateOptions{})
 		f.must(err)

@@ -30,6 +30,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
+// busy is held by the test whose turn it is.
 var busy sync.Mutex
 
 // takeTurns is t.Parallel for a test that takes a few minutes and starts many processes. Such tests run beside the

@@ -49,7 +49,8 @@ func TestRolloutUndoIsRevertedWithAnEvent(t *testing.T) {
 		toJSON(first.Spec.Template), toJSON(first.Annotations)))
 	f.waitForRevertEvent("WebApp", `reverted .spec.template.spec.containers[name="app"].image, changed by field manager "other"`)
 	d := f.waitForDeployment("reverted", hasImage("web:2"))
-	f.check("variables left over", equal(len(d.Spec.Template.Spec.Containers[0].Env), 1))
+	// The undo has made the other writer the manager of OLD, so that variable stays.
+	f.check("the number of variables", equal(len(d.Spec.Template.Spec.Containers[0].Env), 1))
 
 	f.settle()
 	f.patchDeployment(types.StrategicMergePatchType, // as kubectl set env does

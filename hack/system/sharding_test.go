@@ -41,7 +41,7 @@ func TestShards(t *testing.T) {
 		f.must(err)
 	}
 	for n := range count {
-		apply(n, shards[n%3], fmt.Sprint("replicas: ", 1+n%10/9))
+		apply(n, shards[n%3], fmt.Sprint("replicas: ", 1+n%10/9)) // every tenth has 2
 	}
 	var leaders []*process
 	for _, shard := range shards {

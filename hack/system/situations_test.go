@@ -1,6 +1,7 @@
 package system
 
 import (
+	"cmp"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -21,7 +22,7 @@ import (
 )
 
 // What an engineer on call meets, on a control plane where Deployments get pods: the first line of the response names the
-// cause, and the last one the way out.
+// cause, and the last one the way out. TestExplainStandby has one more: a process that does not lead.
 func TestSituations(t *testing.T) {
 	t.Parallel()
 	control := controlplane.ForTest(t, controlplane.Config{Full: true})
@@ -30,28 +31,29 @@ func TestSituations(t *testing.T) {
 	}
 
 	for name, situation := range map[string]struct {
+		kind    string // to explain; the default is webapp
 		arrange func(*fixture)
 		want    []string // with $ns for the namespace
 	}{
 		"converged": {
-			func(f *fixture) { f.createApp() },
-			[]string{"converged: all 2 pods are up to date and available\n", "→ There is nothing to do."},
+			arrange: func(f *fixture) { f.createApp() },
+			want:    []string{"converged: all 2 pods are up to date and available\n", "→ There is nothing to do."},
 		},
 		"missing ConfigMap": {
-			func(f *fixture) { f.createApp(func(s *v1alpha1.WebAppSpec) { s.ConfigRef = "settings" }) },
-			[]string{`blocked: ConfigMap "settings" does not exist`, fixTheCause},
+			arrange: func(f *fixture) { f.createApp(func(s *v1alpha1.WebAppSpec) { s.ConfigRef = "settings" }) },
+			want:    []string{`blocked: ConfigMap "settings" does not exist`, fixTheCause},
 		},
 		"undecodable": {
-			func(f *fixture) { f.createApp(); f.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`) },
-			[]string{
+			arrange: func(f *fixture) { f.createApp(); f.corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`) },
+			want: []string{
 				`blocked: /spec/drainTimeout is "1": `,
 				`→ kubectl patch webapps.platform.tejo.dev web --namespace=$ns --type=json -p '`,
 				`'`,
 			},
 		},
 		"crash loop": {
-			(*fixture).crash,
-			[]string{
+			arrange: (*fixture).crash,
+			want: []string{
 				"blocked: pod web-",
 				"container app exits with code 137 (OOMKilled).\n",
 				"→ kubectl logs web-",
@@ -59,65 +61,65 @@ func TestSituations(t *testing.T) {
 			},
 		},
 		"admission webhook": {
-			(*fixture).refuseDeployments,
-			[]string{
+			arrange: (*fixture).refuseDeployments,
+			want: []string{
 				`blocked: admission webhook "images.example.com" denied the request: image "web:1" has no signature. Sign it.` + "\n",
 				fixTheCause,
 			},
 		},
 		"foreign child": {
-			func(f *fixture) { f.createService("web", 80); f.createApp() },
-			[]string{`blocked: services "web" already exists, controlled by nobody and not by WebApp web. It may be in use`, fixTheCause},
+			arrange: func(f *fixture) { f.createService("web", 80); f.createApp() },
+			want: []string{
+				`blocked: services "web" already exists, controlled by nobody and not by WebApp web. It may be in use`,
+				fixTheCause,
+			},
 		},
 		"quota": {
-			(*fixture).limitPods,
-			[]string{`blocked: pods "web-`, "is forbidden: exceeded quota: small", fixTheCause},
+			arrange: (*fixture).limitPods,
+			want:    []string{`blocked: pods "web-`, "is forbidden: exceeded quota: small", fixTheCause},
 		},
 		"finalizer": {
-			(*fixture).deleteWhatIsHeld,
-			[]string{
+			arrange: (*fixture).deleteWhatIsHeld,
+			want: []string{
 				"blocked: deleted, but held by the finalizer example.com/backup\n",
 				"→ The controller that set it has to remove it. Find out why it does not.",
 			},
 		},
 		"rollout stuck": {
-			(*fixture).rollOutWhatIsNeverReady,
-			[]string{"blocked: pod web-", ": Running, and not ready. the probe fails\n", "→ kubectl describe pod web-", " -n $ns"},
+			arrange: (*fixture).rollOutWhatIsNeverReady,
+			want:    []string{"blocked: pod web-", ": Running, and not ready. the probe fails\n", "→ kubectl describe pod web-", " -n $ns"},
 		},
 		"rollout paused": {
-			(*fixture).pause,
-			[]string{"blocked: the Deployment is paused. Resume it: kubectl rollout resume deployment/web -n $ns\n", fixTheCause},
+			arrange: (*fixture).pause,
+			want:    []string{"blocked: the Deployment is paused. Resume it: kubectl rollout resume deployment/web -n $ns\n", fixTheCause},
 		},
 		"no watch": {
-			(*fixture).failWatches,
-			[]string{
+			arrange: (*fixture).failWatches,
+			want: []string{
 				"broken: the cache of ",
 				": no route to host\n",
 				"→ Fix the connection or the permission. The controller then continues by itself.",
 			},
 		},
 		"no Gateway API": {
-			func(f *fixture) { f.createRoute("web", "", "shop") },
-			[]string{
+			kind:    "applicationroute",
+			arrange: func(f *fixture) { f.createRoute("web", "", "shop") },
+			want: []string{
 				"blocked: the CRD httproutes.gateway.networking.k8s.io is not installed. Install or upgrade the Gateway API.\n",
 				fixTheCause,
 			},
 		},
-	} { // and TestExplainStandby: this process does not lead
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, control)
 			f.startControllers()
 			situation.arrange(f)
-			kind := "webapp"
-			if strings.Contains(name, "Gateway") {
-				kind = "applicationroute"
-			}
 			var want []string
 			for _, text := range situation.want {
 				want = append(want, strings.ReplaceAll(text, "$ns", f.ns))
 			}
-			f.waitForExplanation(f.debugHandler(), kind, want...)
+			f.waitForExplanation(f.debugHandler(), cmp.Or(situation.kind, "webapp"), want...)
 		})
 	}
 }
@@ -154,7 +156,7 @@ func (f *fixture) crash() {
 	})
 }
 
-// refuseDeployments runs a webhook as a policy controller has it.
+// refuseDeployments runs an admission webhook that denies new Deployments, as a policy controller might, and creates the WebApp.
 func (f *fixture) refuseDeployments() {
 	webhook := httptest.NewTLSServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		var review admissionv1.AdmissionReview

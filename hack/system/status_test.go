@@ -35,7 +35,7 @@ func TestStatusAndExplainOfANode(t *testing.T) {
 	nodes, err := informer.New[*corev1.Node](f.control.Config(), corev1.SchemeGroupVersion.WithResource("nodes"),
 		informer.Options{LabelSelector: "pool=" + f.ns})
 	f.must(err)
-	go nodes.RunWithContext(t.Context())
+	f.runInformer(nodes)
 	queue := controller.NewQueue("node", controller.Options{})
 	defer queue.ShutDown()
 	server := httptest.NewServer(f.explainHandler(nil,

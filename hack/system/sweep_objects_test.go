@@ -236,6 +236,6 @@ func (s sweepObjects) describe(namespace string) string {
 		}
 		described[resource] = fields
 	}
-	text, _ := yaml.Marshal(described)
+	text, _ := yaml.Marshal(described) // it has only JSON values
 	return timesAndAddresses.ReplaceAllString(strings.ReplaceAll(string(text), namespace, "*"), "*")
 }

@@ -33,7 +33,7 @@ func TestTemplate(t *testing.T) {
 	run("./update-codegen.sh")
 	run("env", "CI=true", "go", "test", "-vet=off", "./...")
 
-	// Only the cache of control planes is new.
+	// The command that gets the control plane works from the new module, with an empty cache of binaries.
 	run("sh", "-c", `GOCACHE=$(go env GOCACHE) XDG_CACHE_HOME=$0 KUBEBUILDER_ASSETS= \
 		go run github.com/steadwatch/steadwatch/hack/controlplane/cmd/controlplane build etcd`, t.TempDir())
 }

@@ -162,6 +162,6 @@ ports: [{name: "", port: %[3]s}]
 }
 
 func portOf(address string) string {
-	_, port, _ := net.SplitHostPort(address)
+	_, port, _ := net.SplitHostPort(address) // it is that of a listener
 	return port
 }
