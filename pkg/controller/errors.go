@@ -24,24 +24,30 @@ func (e terminalError) Unwrap() error { return e.error }
 // IsTerminal reports whether err is or wraps a TerminalError. Joined errors are terminal only if all of them are,
 // because one of them, such as a failed status update, may need a retry.
 func IsTerminal(err error) bool {
-	return allJoined(err, func(err error) bool { return errors.As(err, new(terminalError)) })
+	return allJoined(err, func(err error) bool {
+		_, ok := err.(terminalError) //nolint:errorlint // allJoined unwraps
+		return ok
+	})
 }
 
-// allJoined reports whether every error that was joined into err matches. matches may look inside an error, as errors.As
-// does, and is then satisfied by any one of several joined errors.
+// allJoined reports whether err matches or wraps an error that does. Of joined errors, every one must. matches must look
+// only at the error that it is given: errors.As would be satisfied by any one of several joined errors.
 func allJoined(err error, matches func(error) bool) bool {
-	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		for _, inner := range joined.Unwrap() {
+	if matches(err) {
+		return true
+	}
+	switch err := err.(type) { //nolint:errorlint // this function unwraps by itself
+	case interface{ Unwrap() error }:
+		return allJoined(err.Unwrap(), matches)
+	case interface{ Unwrap() []error }:
+		for _, inner := range err.Unwrap() {
 			if !allJoined(inner, matches) {
 				return false
 			}
 		}
 		return true
 	}
-	if inner := errors.Unwrap(err); inner != nil && matches(inner) {
-		return allJoined(inner, matches) // the match is further down, where it may be only one of several joined errors
-	}
-	return matches(err)
+	return false
 }
 
 // RetryAfter marks an error that must not be retried for some time, such as an HTTP response with Retry-After. The key
@@ -99,4 +105,7 @@ func classify(err error) ResultType {
 	return ResultError
 }
 
-func isBlocked(err error) bool { return apierrors.IsInvalid(err) || apierrors.IsAlreadyExists(err) }
+func isBlocked(err error) bool {
+	_, isStatus := err.(apierrors.APIStatus) //nolint:errorlint // allJoined unwraps
+	return isStatus && (apierrors.IsInvalid(err) || apierrors.IsAlreadyExists(err))
+}

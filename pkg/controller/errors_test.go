@@ -27,6 +27,7 @@ func TestClassifyJoinedErrors(t *testing.T) {
 		{"AlreadyExists and a transient error", errors.Join(transient, exists), ResultError},
 		{"a terminal and a transient error, wrapped", fmt.Errorf("apply: %w", errors.Join(TerminalError(exists), transient)), ResultError},
 		{"all inside a terminal error", TerminalError(errors.Join(exists, transient)), ResultTerminal},
+		{"even if one of them is marked again", TerminalError(errors.Join(TerminalError(exists), transient)), ResultTerminal},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
