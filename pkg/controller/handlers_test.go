@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"strings"
 	"sync"
 	"testing"
@@ -166,6 +167,18 @@ func TestRunRejectsAnUnknownIndex(t *testing.T) {
 	const want = `index "configmap" does not exist: add it, or use one of ["secret"]`
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("Run returned %v, want an error with %q", err, want)
+	}
+}
+
+// A scope removes its indexes when its context is canceled, which can happen before Run begins.
+func TestRunAcceptsAMissingIndexOnceItIsCanceled(t *testing.T) {
+	q := newQueue(t, Options{})
+	q.EnqueueByIndex(cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{}), "configmap")
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	if err := q.Run(ctx, returning(nil)); err != nil {
+		t.Errorf("Run returned %v, want nil", err)
 	}
 }
 

@@ -39,7 +39,8 @@ const (
 // Run runs Options.Workers workers until ctx is canceled. It then shuts the queue down and waits for the reconciles in
 // progress, whose contexts are not canceled. Wait for the caches to sync first. The only error is that of Validate.
 func (q *Queue) Run(ctx context.Context, reconcile ReconcileFunc) error {
-	if err := q.Validate(); err != nil {
+	// Once ctx is canceled, an index may be missing only because its informers have stopped.
+	if err := q.Validate(); err != nil && ctx.Err() == nil {
 		return err
 	}
 	context.AfterFunc(ctx, q.ShutDown)
