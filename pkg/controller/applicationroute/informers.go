@@ -11,6 +11,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	listers "github.com/steadwatch/steadwatch/pkg/generated/listers/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -29,14 +30,15 @@ func (c *Controller) setUpInformers(scope *informer.Scope, queue *controller.Que
 
 	// A child enqueues its owner.
 	enqueueOwner := queue.EnqueueOwner(kind, c.routes.GetIndexer())
+	trimmer := childTrimmer{metadata: child.NewTrimmer()}
 
 	c.httpRoutes = informer.Namespaced[*gatewayv1.HTTPRoute](scope, gatewayAPI.WithResource("httproutes"),
-		informer.Options{Optional: true, Sharded: true, Transform: trimChild})
+		informer.Options{Optional: true, Sharded: true, Transform: trimmer.trimChild})
 	c.httpRoutes.AddEventHandler(enqueueOwner)
 
 	// Not Sharded: Prune must find the ListenerSet of a route that has both changed its shard and lost its tlsSecret.
 	c.listenerSets = informer.Namespaced[*gatewayv1.ListenerSet](scope, gatewayAPI.WithResource("listenersets"),
-		informer.Options{Optional: true, Transform: trimChild})
+		informer.Options{Optional: true, Transform: trimmer.trimChild})
 	c.listenerSets.AddEventHandler(enqueueOwner)
 
 	// A dependency enqueues the routes that refer to it.

@@ -20,10 +20,15 @@ func trimMetadata(o informer.Object) {
 	*m = informer.Identity(m)
 }
 
+// childTrimmer has the transform for HTTPRoutes and ListenerSets.
+type childTrimmer struct {
+	metadata *child.Trimmer
+}
+
 // trimChild keeps only the identity of an HTTPRoute or ListenerSet that no ApplicationRoute controls.
-func trimChild(o informer.Object) {
+func (t childTrimmer) trimChild(o informer.Object) {
 	if ref := metav1.GetControllerOfNoCopy(o); ref != nil && ref.Kind == kind.Kind {
-		child.TrimMetadata(o)
+		t.metadata.TrimMetadata(o)
 		return
 	}
 	switch o := o.(type) {

@@ -36,7 +36,7 @@
 //   - Only Apply and Prune update an owner reference to a new API version. Serve the old version until one of them has
 //     seen every child, or the garbage collector never deletes the rest.
 //   - Apply detects drift by managedFields. With informer.StripManagedFields it sends a request on every call; use
-//     [TrimMetadata] instead. It does not revert a reordered list, or what a mutating webhook has changed.
+//     a [Trimmer] instead. It does not revert a reordered list, or what a mutating webhook has changed.
 //   - Apply stores a SHA-256 hash of the configuration in an annotation. Whoever can read the metadata of a Secret can
 //     test guesses of its data against that hash.
 //   - Reverts of a contested field slow down. Recreating a child that another writer keeps deleting does not. Reverts

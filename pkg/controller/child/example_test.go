@@ -22,7 +22,7 @@ func Example() {
 	// In the controller's constructor:
 	scope := factory.NewScope(context.Background())
 	cached := informer.Namespaced[*corev1.ConfigMap](scope, corev1.SchemeGroupVersion.WithResource("configmaps"),
-		informer.Options{Transform: child.TrimMetadata})
+		informer.Options{Transform: child.NewTrimmer().TrimMetadata})
 	configMaps := child.NewSet(corev1.SchemeGroupVersion.WithKind("Service"), cached, kube.CoreV1().ConfigMaps, "addresses")
 
 	// In Reconcile:

@@ -110,7 +110,7 @@ func TestApplyWritesOnlyIfItHasLostAField(t *testing.T) {
 			if test.cachedSpec != "" {
 				cached.Object["spec"] = parseYAML(test.cachedSpec)
 			}
-			child.TrimMetadata(cached)
+			child.NewTrimmer().TrimMetadata(cached)
 			var calls []call
 			if test.wantWrite {
 				calls = []call{{request: applyVersion7}}

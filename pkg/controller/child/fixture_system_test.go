@@ -123,7 +123,7 @@ func (f *fixture) live() object {
 func (f *fixture) syncCache() {
 	f.t.Helper()
 	live := f.live()
-	child.TrimMetadata(live)
+	child.NewTrimmer().TrimMetadata(live)
 	if err := f.cached.GetIndexer().Add(live); err != nil {
 		f.t.Fatal(err)
 	}

@@ -14,12 +14,25 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
+// sharedManagedFields is how many different managedFields a Trimmer remembers.
+const sharedManagedFields = 128
+
+// Trimmer makes cached children smaller. It is safe for concurrent use.
+type Trimmer struct {
+	recent *lru.Cache // from the text of managedFields to the slice that all children with that text share
+}
+
+// NewTrimmer returns a Trimmer. Keep one for each child informer, or for all of a controller.
+func NewTrimmer() *Trimmer {
+	return &Trimmer{recent: lru.New(sharedManagedFields)}
+}
+
 // TrimMetadata drops the annotations and managedFields that Apply does not read. Call it from the Transform of a child
 // informer to save memory. For the core, apps and batch groups, the Transform may also drop everything outside of the
 // metadata that is not in Set.Retain. It must not modify the resulting managedFields, which objects share. Never pass a
 // trimmed object to a client's Update.
-func TrimMetadata(o informer.Object) {
-	o.SetManagedFields(intern(trimManagedFields(o)))
+func (t *Trimmer) TrimMetadata(o informer.Object) {
+	o.SetManagedFields(t.intern(trimManagedFields(o)))
 
 	annotations := map[string]string{}
 	for _, name := range []string{hashAnnotation, generationAnnotation} {
@@ -84,22 +97,18 @@ func findKey(decoder *jsontext.Decoder, key string) (start, end int64, found boo
 	return 0, 0, false
 }
 
-// interned does for managedFields what the package unique does for comparable values. Like the table of that package it
-// is global, and only the use of memory depends on what it holds.
-var interned = lru.New(128)
-
 // intern returns an equal slice that another object already has, or else entries.
-func intern(entries []metav1.ManagedFieldsEntry) []metav1.ManagedFieldsEntry {
+func (t *Trimmer) intern(entries []metav1.ManagedFieldsEntry) []metav1.ManagedFieldsEntry {
 	var text strings.Builder
 	for _, e := range entries {
 		fmt.Fprintf(&text, "%q %s %q %q %s\n", e.Manager, e.Operation, e.Subresource, e.APIVersion, e.FieldsV1.GetRawBytes())
 	}
 	key := text.String()
-	if shared, found := interned.Get(key); found {
+	if shared, found := t.recent.Get(key); found {
 		return shared.([]metav1.ManagedFieldsEntry)
 	}
 	if len(key) <= maxRememberedBytes {
-		interned.Add(key, entries)
+		t.recent.Add(key, entries)
 	}
 	return entries
 }

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -137,13 +138,14 @@ func TestHugeForeignObjectsAreCachedSmall(t *testing.T) {
 	deployment.Spec.Selector = &metav1.LabelSelector{MatchLabels: hugeMap}
 	deployment.Spec.Template.Labels = hugeMap
 	deployment.Status.Conditions = []appsv1.DeploymentCondition{{Message: huge}}
+	trimmer := childTrimmer{metadata: child.NewTrimmer()}
 
 	for name, test := range map[string]struct {
 		object    informer.Object
 		transform func(informer.Object)
 	}{
-		"Deployment": {deployment, trimDeployment},
-		"Service":    {&corev1.Service{ObjectMeta: metadata, Spec: corev1.ServiceSpec{Selector: hugeMap}}, trimService},
+		"Deployment": {deployment, trimmer.trimDeployment},
+		"Service":    {&corev1.Service{ObjectMeta: metadata, Spec: corev1.ServiceSpec{Selector: hugeMap}}, trimmer.trimService},
 		"ConfigMap":  {&corev1.ConfigMap{ObjectMeta: metadata, Data: hugeMap}, hashConfigMap},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	listers "github.com/steadwatch/steadwatch/pkg/generated/listers/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -27,14 +28,15 @@ func (c *Controller) setUpInformers(scope *informer.Scope, queue *controller.Que
 
 	// A child enqueues its owner.
 	enqueueOwner := queue.EnqueueOwner(kind, c.webApps.GetIndexer())
+	trimmer := childTrimmer{metadata: child.NewTrimmer()}
 
 	c.deployments = informer.Namespaced[*appsv1.Deployment](scope, apps.WithResource("deployments"),
-		informer.Options{LabelSelector: webAppLabel, Sharded: true, Transform: trimDeployment})
+		informer.Options{LabelSelector: webAppLabel, Sharded: true, Transform: trimmer.trimDeployment})
 	c.deployments.AddEventHandler(enqueueOwner)
 	c.deploymentLister = appslisters.NewDeploymentLister(c.deployments.GetIndexer())
 
 	c.services = informer.Namespaced[*corev1.Service](scope, core.WithResource("services"),
-		informer.Options{LabelSelector: webAppLabel, Sharded: true, Transform: trimService})
+		informer.Options{LabelSelector: webAppLabel, Sharded: true, Transform: trimmer.trimService})
 	c.services.AddEventHandler(enqueueOwner)
 	c.serviceLister = corelisters.NewServiceLister(c.services.GetIndexer())
 

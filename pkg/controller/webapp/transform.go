@@ -27,8 +27,13 @@ func hashConfigMap(o informer.Object) {
 	m.Data = map[string]string{contentHashKey: hex.EncodeToString(hash[:16])}
 }
 
+// childTrimmer has the transforms for Deployments and Services.
+type childTrimmer struct {
+	metadata *child.Trimmer
+}
+
 // trimDeployment keeps what scale and rolloutState read. Only a child keeps conditions, because their messages can be long.
-func trimDeployment(o informer.Object) {
+func (t childTrimmer) trimDeployment(o informer.Object) {
 	d := o.(*appsv1.Deployment)
 	var conditions []appsv1.DeploymentCondition
 	for _, c := range d.Status.Conditions {
@@ -36,15 +41,15 @@ func trimDeployment(o informer.Object) {
 			conditions = append(conditions, c)
 		}
 	}
-	d.ObjectMeta = trimmedMetadata(d)
+	d.ObjectMeta = t.trimmedMetadata(d)
 	d.Spec = appsv1.DeploymentSpec{Replicas: d.Spec.Replicas, Paused: d.Spec.Paused}
 	d.Status.Conditions = conditions
 }
 
 // trimService keeps only metadata. Apply detects drift by the managedFields.
-func trimService(o informer.Object) {
+func (t childTrimmer) trimService(o informer.Object) {
 	service := o.(*corev1.Service)
-	*service = corev1.Service{ObjectMeta: trimmedMetadata(service)}
+	*service = corev1.Service{ObjectMeta: t.trimmedMetadata(service)}
 }
 
 // isChild reports whether the WebApp of the same name controls o.
@@ -54,10 +59,10 @@ func isChild(o metav1.Object) bool {
 }
 
 // trimmedMetadata returns the identity and the shard of o and, if it is a child, the metadata that child.Set reads. It modifies o.
-func trimmedMetadata(o informer.Object) metav1.ObjectMeta {
+func (t childTrimmer) trimmedMetadata(o informer.Object) metav1.ObjectMeta {
 	kept := informer.Identity(o)
 	if isChild(o) {
-		child.TrimMetadata(o)
+		t.metadata.TrimMetadata(o)
 		kept.Annotations, kept.ManagedFields = o.GetAnnotations(), o.GetManagedFields()
 		kept.OwnerReferences = []metav1.OwnerReference{*metav1.GetControllerOfNoCopy(o)}
 	}
