@@ -8,13 +8,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"regexp"
 	"slices"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/google/pprof/profile"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -67,10 +66,10 @@ func TestSoak(t *testing.T) {
 		t.Logf("round %d: %d changes waited: median %s, at most %s", round, len(waits), seconds(median(waits)), seconds(slices.Max(waits)))
 		time.Sleep(soakRest)
 		for _, r := range replicas {
-			r.goroutines = append(r.goroutines, f.readProfile(r.process, "goroutine?debug=1", `goroutine profile: total (\d+)`))
-			r.heap = append(r.heap, f.readProfile(r.process, "heap?debug=1&gc=1", `^heap profile: \d+: (\d+)`))
-			profile := fmt.Sprintf("../../bin/soak-%s-%d.heap", r.role, round) // compare two with "go tool pprof -base"
-			f.must(os.WriteFile(profile, []byte(get("http://"+r.debug+"/debug/pprof/heap")), 0o644))
+			r.goroutines = append(r.goroutines, f.profileTotal(r.process, "goroutine", "goroutine"))
+			r.heap = append(r.heap, f.profileTotal(r.process, "heap?gc=1", "inuse_space"))
+			file := fmt.Sprintf("../../bin/soak-%s-%d.heap", r.role, round) // compare two with "go tool pprof -base"
+			f.must(os.WriteFile(file, []byte(get("http://"+r.debug+"/debug/pprof/heap")), 0o644))
 		}
 	}
 
@@ -144,21 +143,25 @@ func (f *fixture) liveAndDie(name string) (waits []time.Duration) {
 	return waits
 }
 
-// readProfile returns a number from a pprof profile of a process. It takes the median of five samples, because a watch may
-// be just ending, and because a sync.Pool outlasts one garbage collection.
-func (f *fixture) readProfile(p *process, profile, pattern string) int {
+// profileTotal returns the sum of one sample type in a pprof profile of a process. It takes the median of five profiles,
+// because a watch may be just ending, and because a sync.Pool outlasts one garbage collection.
+func (f *fixture) profileTotal(p *process, name, sampleType string) int {
 	f.Helper()
-	var samples []int
+	var totals []int
 	for range 5 {
-		text := get("http://" + p.debug + "/debug/pprof/" + profile)
-		match := regexp.MustCompile(pattern).FindStringSubmatch(text)
-		if match == nil {
-			f.Fatalf("got %.200q, want the profile %s of a process that is still running", text, profile)
+		response := get("http://" + p.debug + "/debug/pprof/" + name)
+		parsed, err := profile.ParseData([]byte(response))
+		if err != nil {
+			f.Fatalf("got %.200q (%v), want the profile %s of a process that is still running", response, err, name)
 		}
-		number, err := strconv.Atoi(match[1])
+		index, err := parsed.SampleIndexByName(sampleType)
 		f.must(err)
-		samples = append(samples, number)
+		total := 0
+		for _, sample := range parsed.Sample {
+			total += int(sample.Value[index])
+		}
+		totals = append(totals, total)
 		time.Sleep(200 * time.Millisecond)
 	}
-	return median(samples)
+	return median(totals)
 }
