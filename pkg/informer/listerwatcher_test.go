@@ -47,7 +47,7 @@ func TestListerWatcherFeedsAReflectorOfYourOwn(t *testing.T) {
 		poll.Eventually(t, key, func() error {
 			item, _, err := store.GetByKey(key)
 			if got := fmt.Sprintf("%T", item); err != nil || got != want {
-				return fmt.Errorf("got a %s and the error %v, want a %s", got, err, want)
+				return fmt.Errorf("got a %s and the error %w, want a %s", got, err, want)
 			}
 			return nil
 		})
