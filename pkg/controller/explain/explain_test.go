@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"regexp"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -351,6 +352,19 @@ func TestExplainObjectOfAnotherShard(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSlowListOfPodsCastsNoDoubtOnTheCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		app := webApp("web", notReady)
+		f := start(t, setup{cached: []any{app}, live: map[string]any{webPath: app, podsPath: noResponse{}}})
+
+		text := serve(f.handler, http.MethodGet, "/debug/explain?key=prod/web").Body.String()
+
+		if want := "? API server  list pods: "; !strings.Contains(text, want) || strings.Contains(text, "out of date") {
+			t.Errorf("got\n%s\nwant %q, and no doubt about the rest", text, want)
+		}
+	})
 }
 
 func TestTextShowsEachStageUpToTheProblem(t *testing.T) {

@@ -74,9 +74,12 @@ var (
 // apiServer is an http.RoundTripper with fixed responses. Its watches deliver nothing.
 type apiServer struct {
 	list      []any          // the response to a list of WebApps
-	responses map[string]any // an object or a *StatusError for each other path; the default is NotFound
+	responses map[string]any // an object, a *StatusError or noResponse for each other path; the default is NotFound
 	lists     atomic.Int32   // how many lists of WebApps it has served
 }
+
+// noResponse lets a request time out.
+type noResponse struct{}
 
 func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Query().Has("watch") {
@@ -91,6 +94,10 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		body = map[string]any{"metadata": metav1.ListMeta{ResourceVersion: "5"}, "items": s.list}
 	} else if body == nil {
 		body = apierrors.NewNotFound(schema.GroupResource{}, r.URL.Path)
+	}
+	if _, ok := body.(noResponse); ok {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
 	}
 	response := httptest.NewRecorder()
 	response.Header().Set("Content-Type", "application/json")

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -44,7 +45,7 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 		return v.awaitVersion(ctx, key, ""), nil
 	}
 	if err != nil {
-		return diagnosis{}, err
+		return diagnosis{}, v.describeGetError(err)
 	}
 
 	options := primary.Options()
@@ -65,6 +66,17 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 		return queryPods(ctx, clients.kube, live)
 	}
 	return diagnosis{}, nil
+}
+
+// describeGetError rewords the error of reading the object. It names the cluster if that is not the process's own.
+func (v *controllerView) describeGetError(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("no response within %s, so all of the above may be out of date", liveTimeout)
+	}
+	if v.cluster() != "" {
+		return fmt.Errorf("cluster %s: %w", v.cluster(), err)
+	}
+	return err
 }
 
 // unmatchedLabels returns the keys of those requirements of a label selector that an object does not meet.
