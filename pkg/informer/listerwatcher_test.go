@@ -46,8 +46,11 @@ func TestListerWatcherFeedsAReflectorOfYourOwn(t *testing.T) {
 	for key, want := range map[string]string{"bad": "*informer.UndecodableError", "listed": "*v1.ConfigMap", "watched": "*v1.ConfigMap"} {
 		poll.Eventually(t, key, func() error {
 			item, _, err := store.GetByKey(key)
-			if got := fmt.Sprintf("%T", item); err != nil || got != want {
-				return fmt.Errorf("got a %s and the error %w, want a %s", got, err, want)
+			if err != nil {
+				return err
+			}
+			if got := fmt.Sprintf("%T", item); got != want {
+				return fmt.Errorf("got a %s, want a %s", got, want)
 			}
 			return nil
 		})
