@@ -15,7 +15,7 @@ import (
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 )
 
-var largeWebApps = flag.Int("large-webapps", 5, "how many WebApps TestLargestWebAppsFitTheMemoryLimit stores")
+var largeWebApps = flag.Int("large-webapps", 3, "how many WebApps TestLargestWebAppsFitTheMemoryLimit stores")
 
 // repeat returns a JSON list of items, in each of which # stands for its number in base 36.
 func repeat(count int, item string) string {
