@@ -141,6 +141,24 @@ func TestListersFailAfterShutdown(t *testing.T) {
 	})
 }
 
+// A failure shows as a timeout, because a goroutine that waits for a mutex keeps synctest.Wait from returning.
+func TestScopeEndsWhileShutdownWaitsForAHandler(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := runningFactory(t, newFakeServer(t, always(widgetList(10, widget("a", "u", 9, validSpec)))), FactoryOptions{})
+		shared, endScope := requestWidgets(t, f)
+		shared.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { <-t.Context().Done() }})
+		synctest.Wait()
+		go f.Shutdown()
+		synctest.Wait()
+
+		endScope()
+
+		if got := f.Informers(); len(got) != 0 {
+			t.Errorf("got the informers %v, want none", got)
+		}
+	})
+}
+
 func TestInvalidRequestAffectsOnlyItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := runningFactory(t, newFakeServer(t, always(widgetList(10))), FactoryOptions{})

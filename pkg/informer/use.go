@@ -91,8 +91,11 @@ func (u *use) registerHandlers() {
 
 // removeHandlersAndIndexes undoes addHandler and addIndexers. The caller holds the Factory's lock.
 func (u *use) removeHandlersAndIndexes() {
+	// An informer that is stopping removes its handlers itself. Until they have all returned, RemoveEventHandler would block,
+	// and keep the Factory locked.
+	isStopping := u.group.lifetime.Err() != nil
 	for _, h := range u.handlers {
-		if h.registration != nil {
+		if h.registration != nil && !isStopping {
 			_ = h.informer.RemoveEventHandler(h.registration) // fails only for the registration of another informer
 		}
 	}
