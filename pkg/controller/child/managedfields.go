@@ -1,6 +1,8 @@
 package child
 
 import (
+	"crypto/sha256"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
@@ -17,15 +19,14 @@ func (s *Set[T]) isOurs(entry metav1.ManagedFieldsEntry) bool {
 	return entry.Manager == s.fieldManager && entry.Operation == metav1.ManagedFieldsOperationApply && entry.Subresource == ""
 }
 
-// ourFields returns the fields of child that this Set has applied and still owns.
+// ourFields returns the fields of child that this Set has applied and still owns. The result must not be modified.
 func (s *Set[T]) ourFields(child T) *fieldpath.Set {
-	fields := fieldpath.NewSet()
 	for _, entry := range child.GetManagedFields() {
-		if s.isOurs(entry) {
-			fields = fields.Union(s.fieldsOf(entry))
+		if s.isOurs(entry) { // the API server keeps one entry for all applies of a manager, whatever their apiVersion
+			return s.fieldsOf(entry)
 		}
 	}
-	return fields
+	return fieldpath.NewSet()
 }
 
 // allFields returns the fields of child that any field manager owns.
@@ -39,14 +40,15 @@ func (s *Set[T]) allFields(child T) *fieldpath.Set {
 
 // fieldsOf parses an entry, unless it has done so recently. The result is shared and must not be modified.
 func (s *Set[T]) fieldsOf(entry metav1.ManagedFieldsEntry) *fieldpath.Set {
-	text := entry.FieldsV1.GetRawString()
-	if fields, found := s.fieldSets.Get(text); found {
+	data := entry.FieldsV1.GetRawBytes()
+	key := sha256.Sum256(data)
+	if fields, found := s.fieldSets.Get(key); found {
 		return fields.(*fieldpath.Set)
 	}
 	fields := fieldpath.NewSet()
 	_ = fields.FromJSON(entry.FieldsV1.GetRawReader()) // fields that fail to parse count as not owned
-	if len(text) <= maxRememberedBytes {
-		s.fieldSets.Add(text, fields)
+	if len(data) <= maxRememberedBytes {
+		s.fieldSets.Add(key, fields)
 	}
 	return fields
 }

@@ -11,6 +11,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/lru"
@@ -46,7 +47,7 @@ func (s *Set[T]) CheckOwner(ctx context.Context, owner metav1.Object, child T) e
 }
 
 // recordGeneration sets the generationAnnotation.
-func recordGeneration(child, owner metav1.Object) {
+func recordGeneration(child *unstructured.Unstructured, owner metav1.Object) {
 	setAnnotation(child, generationAnnotation, fmt.Sprintf("%s/%d", owner.GetUID(), owner.GetGeneration()))
 }
 
