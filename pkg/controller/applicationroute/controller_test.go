@@ -284,8 +284,8 @@ func (test reconcileCase) run(t *testing.T) {
 		c.routes.GetIndexer().Add(route),
 		c.gateways.GetIndexer().Add(test.cachedGateway()),
 		c.classes.GetIndexer().Add(test.cachedClass()),
-		c.services.GetIndexer().Add(cachedService("shop", corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 443}, {Port: 8080}}})),
-		c.services.GetIndexer().Add(cachedService("external", corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName})))
+		c.services.GetIndexer().Add(cachedService(t, "shop", corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 443}, {Port: 8080}}})),
+		c.services.GetIndexer().Add(cachedService(t, "external", corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName})))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -371,9 +371,17 @@ func (test reconcileCase) cachedClass() *gatewayv1.GatewayClass {
 	return class
 }
 
-func cachedService(name string, spec corev1.ServiceSpec) *corev1.Service {
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name}, Spec: spec}
-	trimService(service)
+// cachedService decodes a Service as its informer does.
+func cachedService(t *testing.T, name string, spec corev1.ServiceSpec) *partialService {
+	t.Helper()
+	data, err := json.Marshal(corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name}, Spec: spec})
+	if err != nil {
+		t.Fatal(err)
+	}
+	service := &partialService{}
+	if err := json.Unmarshal(data, service); err != nil {
+		t.Fatal(err)
+	}
 	return service
 }
 

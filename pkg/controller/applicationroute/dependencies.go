@@ -46,7 +46,7 @@ func (c *Controller) lookUpDependencies(route *v1alpha1.ApplicationRoute) depend
 		service, err := c.services.Get(cache.NewObjectName(route.Namespace, backend.Service))
 		if err != nil {
 			d.addFailedGet("Service", backend.Service, err)
-		} else if !hasPort(service, backend.Port) {
+		} else if !service.hasPort(backend.Port) {
 			d.addMissing("PortMissing", fmt.Sprintf("Service %q has no port %d", backend.Service, backend.Port))
 		}
 	}

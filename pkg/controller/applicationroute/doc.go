@@ -10,7 +10,7 @@
 //
 //	controller.go    Reconcile, as a list of steps
 //	informers.go     what is cached, and which events enqueue a key
-//	transform.go     what the caches keep of an object
+//	transform.go     what the caches keep of an object; service.go has the type of a cached Service
 //	dependencies.go  looks up the objects that a route refers to
 //	desired.go       the children that a route should have, as pure functions
 //	children.go      applies them

@@ -54,8 +54,8 @@ func (c *Controller) setUpInformers(scope *informer.Scope, queue *controller.Que
 		informer.Options{Optional: true, Transform: trimMetadata})
 	c.classes.AddEventHandler(queue.Enqueue(c.allRoutes))
 
-	c.services = informer.Namespaced[*corev1.Service](scope, core.WithResource("services"),
-		informer.Options{Transform: trimService})
+	c.services = informer.Namespaced[*partialService](scope, core.WithResource("services"),
+		informer.Options{Transform: trimMetadata})
 	c.services.AddEventHandler(enqueueDependents)
 
 	if c.options.TLSSecrets {

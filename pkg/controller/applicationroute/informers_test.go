@@ -3,6 +3,7 @@ package applicationroute
 import (
 	"fmt"
 	"testing"
+	"unsafe"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -42,19 +43,19 @@ func TestGatewayUpdateEnqueuesOnlyIfAConditionChanges(t *testing.T) {
 }
 
 func TestServiceWithManyPortsIsCachedSmall(t *testing.T) {
-	const ports, maxBytesPerPort = 50_000, 7
+	const ports, maxBytesPerPort = 50_000, 6
 	var spec corev1.ServiceSpec
 	for n := range int32(ports) {
 		spec.Ports = append(spec.Ports, corev1.ServicePort{Name: fmt.Sprint("port-", n), Port: n + 1})
 	}
 
-	service := cachedService("shop", spec)
+	service := cachedService(t, "shop", spec)
 
-	if got := service.Size(); got > ports*maxBytesPerPort {
-		t.Errorf("got %d bytes of protobuf, want at most %d", got, ports*maxBytesPerPort)
+	if got := cap(service.Spec.Ports) * int(unsafe.Sizeof(service.Spec.Ports[0])); got > ports*maxBytesPerPort {
+		t.Errorf("got %d bytes for the ports, want at most %d", got, ports*maxBytesPerPort)
 	}
 	for port, want := range map[int32]bool{1: true, ports: true, ports + 1: false} {
-		if got := hasPort(service, port); got != want {
+		if got := service.hasPort(port); got != want {
 			t.Errorf("port %d: got %t, want %t", port, got, want)
 		}
 	}

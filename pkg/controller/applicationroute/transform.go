@@ -1,11 +1,6 @@
 package applicationroute
 
 import (
-	"slices"
-	"strconv"
-	"strings"
-
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -65,27 +60,4 @@ func clearTimes(conditions []metav1.Condition) []metav1.Condition {
 		conditions[i].LastTransitionTime = metav1.Time{}
 	}
 	return conditions
-}
-
-// portsAnnotation exists only on cached Services. It has their port numbers, separated by spaces.
-const portsAnnotation = "ports"
-
-// trimService keeps the type of a Service and its port numbers. Every Service is cached, and one can have tens of thousands
-// of ports. A number takes at most 6 bytes in the annotation, and would take 88 as a ServicePort.
-func trimService(o informer.Object) {
-	service := o.(*corev1.Service)
-	var ports []string
-	for _, port := range service.Spec.Ports {
-		ports = append(ports, strconv.Itoa(int(port.Port)))
-	}
-	*service = corev1.Service{ObjectMeta: informer.Identity(service), Spec: corev1.ServiceSpec{Type: service.Spec.Type}}
-	service.Annotations = map[string]string{portsAnnotation: strings.Join(ports, " ")}
-}
-
-// hasPort reports whether a Service that trimService has trimmed has a port.
-func hasPort(service *corev1.Service, port int32) bool {
-	if service.Spec.Type == corev1.ServiceTypeExternalName { // its ports are optional, and mean nothing to Kubernetes
-		return true
-	}
-	return slices.Contains(strings.Fields(service.Annotations[portsAnnotation]), strconv.Itoa(int(port)))
 }
