@@ -396,6 +396,9 @@ func checkAgainstFIFO(t *testing.T, scenario func(*testing.T, contender) time.Du
 
 // 2,000 keys in 10 namespaces fail for three minutes, and then succeed in 50 ms.
 func TestRecoveryIsAsFastAsWithAFIFO(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates an outage of 2,000 keys")
+	}
 	for _, failureTakes := range []time.Duration{time.Millisecond, 2 * time.Second} {
 		t.Run(fmt.Sprint("a failure takes ", failureTakes), func(t *testing.T) {
 			checkAgainstFIFO(t, func(t *testing.T, start contender) time.Duration {

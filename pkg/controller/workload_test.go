@@ -111,6 +111,9 @@ func percentile[T float64 | time.Duration](sorted []T, p int) T { return sorted[
 
 // 1,000 healthy keys of 5 ms are in the namespace "a". There are more slow keys than workers, or else no queue would stall.
 func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates 25 workloads of 1,000 keys")
+	}
 	tests := []struct {
 		name      string
 		count     int

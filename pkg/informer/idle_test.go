@@ -112,6 +112,9 @@ func TestRelistsTakeThePlaceOfSilentWatches(t *testing.T) {
 
 // The resource is quiet and has no bookmarks, as Events have none.
 func TestCostOfAnIdleHour(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates an hour of up to 200 informers")
+	}
 	t.Parallel()
 	for name, c := range map[string]struct {
 		kinds, namespaces int

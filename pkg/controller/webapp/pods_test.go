@@ -228,6 +228,9 @@ func TestSlowPodIsNamedOnlyAfterItHadTimeToStart(t *testing.T) {
 }
 
 func TestThousandFailingWebAppsStayWithinTheRateLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates 1,000 WebApps")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		f := newPodFixture(t)
 		pass := func(d time.Duration) (lists []time.Time, writes int) {

@@ -215,6 +215,9 @@ func TestCheckCRD(t *testing.T) {
 
 // Its authors validate with care, so a finding in a spec would most likely be our mistake.
 func TestGatewayAPI(t *testing.T) {
+	if testing.Short() {
+		t.Skip("checks every field of ten large CRDs")
+	}
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "sigs.k8s.io/gateway-api").Output()
 	if err != nil {
 		t.Fatal(err)
