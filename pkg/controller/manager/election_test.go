@@ -228,7 +228,7 @@ func TestStandbyIsPassiveUntilTheLeaderReleasesTheLease(t *testing.T) {
 
 		leader.cancel()
 		checkError(t, "the leader's Run", leader.result(), "")
-		advance(maxAcquireInterval)
+		advance(maxAcquireInterval + time.Second) // and a moment to confirm the caches
 
 		standby.checkReconciled("new leader", "prod/web")
 		checkError(t, "the new leader's write", standby.write("third"), "")
@@ -246,7 +246,7 @@ func TestStandbyWaitsForTheLeaseOfACrashedLeaderToExpire(t *testing.T) {
 
 		advance(time.Until(expiry) - time.Millisecond)
 		r.checkReconciled("before the Lease expires")
-		advance(time.Millisecond + maxAcquireInterval)
+		advance(maxAcquireInterval + time.Second) // and a moment to confirm the caches
 		r.checkReconciled("after the Lease has expired", "prod/web")
 	})
 }
