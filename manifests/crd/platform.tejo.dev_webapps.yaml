@@ -30,7 +30,7 @@ spec:
       name: Replicas
       type: integer
     - jsonPath: .status.readyReplicas
-      name: Available
+      name: Ready-Replicas
       type: integer
     - jsonPath: .status.image
       name: Image
