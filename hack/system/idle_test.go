@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/hack/faultproxy"
 )
@@ -88,8 +89,12 @@ func (f *fixture) measureIdleLoad(of library, resources []schema.GroupVersionRes
 		return false
 	}})
 
-	end := time.Now().Add(*idleDuration)
-	informers := f.startInformers(of, proxy.Config(), resources, namespaces...)
+	var end time.Time
+	var informers []cache.SharedIndexInformer
+	inTurn(func() { // hundreds of first lists at once would cost the leaders of other tests their Leases
+		end = time.Now().Add(*idleDuration)
+		informers = f.startInformers(of, proxy.Config(), resources, namespaces...)
+	})
 	firstConnections := proxy.Counts().Connections
 	for ; time.Now().Before(end); time.Sleep(min(time.Second, time.Until(end))) {
 		for _, i := range informers {

@@ -41,6 +41,13 @@ func takeTurns(t *testing.T) {
 	t.Cleanup(busy.Unlock)
 }
 
+// inTurn runs a step that keeps the CPU busy, between the tests that take turns.
+func inTurn(step func()) {
+	busy.Lock()
+	defer busy.Unlock()
+	step()
+}
+
 // startProxy starts a fault proxy for an API server. It ends with the test.
 func (f *fixture) startProxy(server *rest.Config) *faultproxy.Proxy {
 	f.Helper()
