@@ -11,7 +11,7 @@ import (
 // partialService has the fields of a Service that a route needs. An informer skips the fields that its Go type lacks.
 //
 // Every Service is cached, and one can have tens of thousands of ports. As a corev1.Service, even an empty one would take
-// twice as much memory, and each port 88 bytes instead of 4. The price is that they arrive as JSON, not as protobuf.
+// twice as much memory, and each port 88 bytes instead of 4. In return, Services arrive as JSON, not as protobuf.
 type partialService struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`

@@ -65,7 +65,7 @@ func trimManagedFields(o metav1.Object) (kept []metav1.ManagedFieldsEntry) {
 // It reads only as far as that key. Parsing and encoding all fields would make TrimMetadata five times as slow.
 func withoutOwnerUID(fields *metav1.FieldsV1, uid types.UID) *metav1.FieldsV1 {
 	data := fields.GetRawBytes()
-	decoder := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true)) // saves remembering the keys
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true)) // the check would allocate
 	var start, end int64
 	for _, key := range []string{"f:metadata", "f:ownerReferences", `k:{"uid":"` + string(uid) + `"}`} {
 		var found bool
