@@ -62,10 +62,10 @@ func (o observation) String() string {
 // and raises the bound to the earliest such revision.
 func checkHistory(history []revision, log []observation) error {
 	var (
-		lister      int // what all reads must have reached
-		get         int // the same for Get only. Unlike List, it can return an error while the outcome of a write is unknown.
-		handler     int
-		deletedUIDs = map[types.UID]bool{}
+		lister    int // what all reads must have reached
+		get       int // the same for Get only. Unlike List, it can return an error while the outcome of a write is unknown.
+		handler   int
+		deletedAt = map[types.UID]int{} // the revision that the lister had when this process deleted the object
 	)
 	for n, o := range log {
 		// A lister shows an own deletion before it knows the resourceVersion of that, so only the versions are compared.
@@ -88,7 +88,7 @@ func checkHistory(history []revision, log []observation) error {
 		case wroteLost:
 			get = max(get, written())
 		case deleted:
-			deletedUIDs[o.uid] = true
+			deletedAt[o.uid] = max(find(0), deletedAt[o.uid])
 		case byHandler:
 			at := find(handler)
 			if at < 0 {
@@ -103,7 +103,10 @@ func checkHistory(history []revision, log []observation) error {
 			if at < 0 {
 				return violation("a read that is no older than "+history[lister].String(), lister)
 			}
-			if deletedUIDs[o.uid] && !o.terminating {
+			// A deletion is forgotten if the object has left the selector in between.
+			from, wasDeleted := deletedAt[o.uid]
+			hasLeft := slices.ContainsFunc(history[min(from, at):at], func(r revision) bool { return r.version == "" })
+			if wasDeleted && !hasLeft && !o.terminating {
 				return violation("a read that shows the deletion", at)
 			}
 			lister = at

@@ -2,13 +2,17 @@ package informer
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -29,7 +33,7 @@ func newInformerOf(t *testing.T, library string, server *fakeServer) cache.Share
 	return cache.NewSharedIndexInformer(withoutWatchList{&cache.ListWatch{ // which the fake server does not have
 		ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return client.List(ctx, o) },
 		WatchFuncWithContext: client.Watch,
-	}}, &unstructured.Unstructured{}, 0, nil)
+	}}, &unstructured.Unstructured{}, 0, cache.Indexers{})
 }
 
 // Each round is like a rolling restart of the API servers: a few watches of a quiet resource fail, some seconds apart.
@@ -109,3 +113,68 @@ func TestWatchErrorHandlerIsCalledAsInClientGo(t *testing.T) {
 		}
 	}
 }
+
+// Both informers get the same random changes, relists and new indexes. Their listers and event handlers must agree.
+func TestListersAndHandlersAgreeWithClientGo(t *testing.T) {
+	seed := newSeed(t)
+	byLastDigit := func(o any) ([]string, error) {
+		version := o.(metav1.Object).GetResourceVersion()
+		return []string{version[len(version)-1:]}, nil
+	}
+	seen := map[string][]string{}
+	for _, library := range []string{ours, clientGo} {
+		runInBubble(t, library, func(t *testing.T) {
+			random, version, objects := rand.New(rand.NewPCG(seed, 0)), 10, map[string]string{}
+			var list atomic.Value
+			list.Store(widgetList(version))
+			server := newFakeServer(t, func(int) string { return list.Load().(string) })
+			i, events := newInformerOf(t, library, server), &recorder{t: t}
+			note := func(verb string, o any) {
+				key, _ := cache.DeletionHandlingMetaNamespaceKeyFunc(o)
+				events.record(verb + " " + key)
+			}
+			_, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
+				AddFunc:    func(o any) { note("add", o) },
+				UpdateFunc: func(_, o any) { note("update", o) },
+				DeleteFunc: func(o any) { note("delete", o) },
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			go i.RunWithContext(logToTest(t.Context(), t))
+
+			for range 200 {
+				synctest.Wait()
+				version++
+				name, eventType := fmt.Sprint(random.IntN(6)), "MODIFIED"
+				if objects[name] == "" {
+					eventType = "ADDED"
+				}
+				o := widget(name, "u", version, validSpec)
+				objects[name] = o
+				if eventType == "MODIFIED" && random.IntN(3) == 0 {
+					eventType = "DELETED"
+					delete(objects, name)
+				}
+				list.Store(widgetList(version, slices.Sorted(maps.Values(objects))...))
+				if random.IntN(8) == 0 { // only a relist shows this change
+					server.send(event("ERROR", `{"apiVersion":"v1","kind":"Status","status":"Failure","reason":"Expired","code":410}`), noData)
+				} else {
+					server.send(event(eventType, o))
+				}
+
+				index := fmt.Sprint("index-", random.IntN(20))
+				addErr := i.AddIndexers(cache.Indexers{index: byLastDigit})
+				indexed, indexErr := i.GetIndexer().IndexKeys(index, fmt.Sprint(random.IntN(10)))
+				_, found, getErr := i.GetIndexer().GetByKey("n/" + name)
+				seen[library] = append(seen[library], fmt.Sprint(addErr, indexErr, getErr, found, sorted(indexed),
+					sorted(i.GetIndexer().ListKeys()), sorted(events.take())))
+			}
+		})
+	}
+	if diff := cmp.Diff(seen[clientGo], seen[ours]); diff != "" || len(seen[ours]) == 0 {
+		t.Errorf("after each step (-client-go +ours):\n%s", diff)
+	}
+}
+
+func sorted(values []string) []string { return slices.Sorted(slices.Values(values)) }

@@ -11,7 +11,7 @@ import (
 
 func (i testInformer[T]) wantConfirmed(want bool) {
 	i.t.Helper()
-	if err := i.SyncError(); (err == nil) != want {
+	if err := i.syncError(); (err == nil) != want {
 		i.t.Fatalf("got the sync error %v, want the cache confirmed: %t", err, want)
 	}
 }
@@ -117,7 +117,7 @@ func TestListFromBeforeTheCallConfirmsNothing(t *testing.T) {
 		server.expireWatch()
 
 		i.Confirm()
-		for i.SyncError() != nil {
+		for i.syncError() != nil {
 			advance(10 * time.Millisecond)
 		}
 		i.wantObject("a", "version 11")

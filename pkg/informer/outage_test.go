@@ -25,7 +25,7 @@ func TestMissingCRDIsNoticedSoonAfterItsInstallation(t *testing.T) {
 
 		advance(outage)
 		wantGapsAtMost(t, maxRetryDelay, "lists", server.times(listRequest))
-		if err := i.SyncError(); !apierrors.IsNotFound(err) {
+		if err := i.syncError(); !apierrors.IsNotFound(err) {
 			t.Errorf("got the sync error %v, want NotFound", err)
 		}
 
@@ -147,17 +147,46 @@ func TestFailingWatchesAreReportedEvenIfListsAreSlow(t *testing.T) {
 	})
 }
 
-func TestThrottledWatchesCauseNoRelist(t *testing.T) {
+// An API server whose watch cache cannot start rejects each watch with a 429, and still serves lists.
+func TestRelistsTakeThePlaceOfThrottledWatches(t *testing.T) {
+	throttledEvent := event("ERROR", `{"kind":"Status","status":"Failure","reason":"TooManyRequests","code":429}`)
+	for name, c := range map[string]struct {
+		throttle interceptor
+		minGap   time.Duration
+	}{
+		"as the response": {respondWith(http.StatusTooManyRequests, "", watchRequest), 45 * time.Second},
+		"as an event":     {respondWith(http.StatusOK, throttledEvent, watchRequest), pollInterval},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newFakeServer(t, always(widgetList(10)))
+			server.intercept(c.throttle)
+			i := startWidgetInformer(t, server.config(), Options{})
+
+			advance(time.Hour)
+			lists := server.times(listRequest)
+			wantGapsAtMost(t, 2*time.Minute, "lists", lists)
+			if got, limit := len(lists), 1+int(time.Hour/c.minGap); got > limit {
+				t.Errorf("got %d lists, want at most %d", got, limit)
+			}
+			if i.Status().Error == "" {
+				t.Error("got no status error, want the cache reported as stale")
+			}
+		})
+	}
+}
+
+func TestBrieflyThrottledWatchesCauseNoRelist(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10)))
 		server.intercept(respondWith(http.StatusTooManyRequests, "", watchRequest))
 		i := startWidgetInformer(t, server.config(), Options{})
 
+		advance(29 * time.Second)
+		server.intercept(nil)
 		advance(outage)
+
 		server.wantRequests(listRequest, 1)
-		if i.Status().Error == "" {
-			t.Error("got no status error, want the cache reported as stale")
-		}
+		i.wantStatusError("")
 	})
 }
 

@@ -142,7 +142,7 @@ func start(t *testing.T, s setup) *fixture {
 	running.Go(func() { webApps.RunWithContext(t.Context()) })
 	t.Cleanup(running.Wait)
 	synctest.Wait()
-	if err := webApps.SyncError(); err != nil {
+	if err := informer.SyncError(metav1.NamespaceAll, webApps); err != nil {
 		t.Fatalf("the informer has not synced: %v", err)
 	}
 

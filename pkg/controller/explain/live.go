@@ -48,12 +48,12 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 		return diagnosis{}, v.describeGetError(err)
 	}
 
-	options := primary.Options()
+	options := primary.ListOptions()
 	unmatched := unmatchedLabels(options.LabelSelector, live)
 	if slices.Contains(unmatched, informer.ShardLabel) {
 		return v.queryShard(ctx, live)
 	}
-	hasOtherSelector := options.FieldSelector != "" || !options.ShardSelector.Empty() // which are not evaluated here
+	hasOtherSelector := options.FieldSelector != "" || options.ShardSelector != "" // which are not evaluated here
 	if len(unmatched) > 0 || hasOtherSelector && v.object(key) == nil {
 		return diagnosis{Verdict: unknown, Stage: atCache, Why: "it exists, but this controller selects only some objects",
 			Do: fmt.Sprintf("Compare it with the label selector %q and the field selector %q.",

@@ -95,3 +95,18 @@ func TestOnlyAFailureOfTheServerClosesTheConnectionOfALeaseRequest(t *testing.T)
 		}
 	}
 }
+
+func TestSilentWatchOfTheCanaryIsReopened(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		r := startReplica(t, server)
+		server.reject(func(r request) bool { return r.isWatch && r.resource == "leases" }) // silences the watch that is open
+		server.reject(nil)
+
+		advance(watchDeadline)
+
+		if got := time.Since(r.canary.LastObserved()); got > time.Minute {
+			t.Errorf("got the latest write observed %v ago, want the one that was made while the watch was silent", got)
+		}
+	})
+}

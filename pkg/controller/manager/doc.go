@@ -19,6 +19,7 @@
 //	manager.go         New puts the parts together
 //	run.go             the life of the process: start, lead, drain, stop
 //	controller.go      Add, and what a controller consists of
+//	registry.go        the controllers and clusters, by name
 //	workers.go         the life of one controller: when its reconciles start, and when they are canceled
 //	queue.go           the rate limiter, the number of workers and the shares that each controller gets
 //	internal/election  the Lease and the fence

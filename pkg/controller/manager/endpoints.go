@@ -14,7 +14,7 @@ import (
 
 // MetricsHandler serves the metrics at any path, for a server of your own, which may add TLS and authentication.
 func (m *Manager) MetricsHandler() http.Handler {
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{})
+	return promhttp.HandlerFor(m.metrics, promhttp.HandlerOpts{})
 }
 
 // DebugHandler serves the live page and /debug/, for a server of your own: see [explain.NewHandler]. It shows every object, and

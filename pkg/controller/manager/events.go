@@ -13,7 +13,7 @@ import (
 )
 
 // NewRecorder returns a recorder of Events about the types of a scheme, such as that of a generated clientset. It drops those
-// from before and after Run.
+// from before and after Run, and as in client-go those about an object whose kind is unknown: see [informer.Type].
 func (m *Manager) NewRecorder(scheme *runtime.Scheme) record.EventRecorder {
 	return recorder{sender: &m.events, scheme: scheme, source: corev1.EventSource{Component: m.options.Name}}
 }

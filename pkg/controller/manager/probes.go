@@ -41,7 +41,7 @@ func (m *Manager) HealthHandler() http.Handler {
 
 func (m *Manager) initialControllerChecks() []canary.Check {
 	var all []canary.Check
-	for _, c := range m.listControllers() {
+	for _, c := range m.controllers.list() {
 		if c.isInitial {
 			all = append(all, canary.Check{Name: c.name, Check: c.checkReadiness})
 		}

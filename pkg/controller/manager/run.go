@@ -7,10 +7,13 @@ import (
 	"syscall"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/election"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
 // electionHeadStart is how long the informers wait for the first attempt to acquire the Lease. If that succeeds, their
@@ -29,8 +32,8 @@ var errShutdownTimeout = errors.New("reconciles or tasks are still running after
 // It returns all errors if an address is taken, a server or a task fails, the Lease is lost or the shutdown times out. In the
 // last two cases reconciles may still be running, although they are canceled and their writes fenced, so exit the process.
 func (m *Manager) Run(ctx context.Context) error {
-	if err := m.markAsRun(); err != nil {
-		return err
+	if m.hasRun.Swap(true) {
+		return errors.New("a manager runs only once: create another")
 	}
 	m.logger = klog.FromContext(ctx)
 	m.logger.Info("Starting", "version", m.options.Version, "shard", m.options.Shard)
@@ -60,17 +63,6 @@ func (m *Manager) Run(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return errors.Join(append(m.failures, err)...)
-}
-
-// markAsRun fails the second time.
-func (m *Manager) markAsRun() error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.hasRun {
-		return errors.New("a manager runs only once: create another")
-	}
-	m.hasRun = true
-	return nil
 }
 
 // fail begins the shutdown, after which Run returns err.
@@ -109,27 +101,26 @@ func (m *Manager) startInformers(ctx context.Context) {
 	close(m.started)
 }
 
-// stopInformers stops the factories of all clusters, and waits for them. An informer waits for its event handlers, so the wait
-// has a limit: a handler that hangs must not keep the process from releasing the Lease and exiting.
+// stopInformers stops the factories of all clusters, and waits for them.
 func (m *Manager) stopInformers() error {
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		clusters := m.listClusters()
-		for _, c := range clusters {
-			c.stop()
-		}
-		m.factory.Shutdown()
-		for _, c := range clusters {
-			<-c.stopped
-		}
-	}()
-	select {
-	case <-stopped:
-		return nil
-	case <-time.After(cancelGracePeriod):
-		return errors.New("an informer has not stopped: an event handler, an index function or a transform may be blocked")
+	clusters := m.clusters.list()
+	for _, c := range clusters {
+		c.stop()
 	}
+	errs := []error{shutDown(m.factory)}
+	for _, c := range clusters {
+		<-c.stopped
+		errs = append(errs, c.shutdownErr)
+	}
+	return errors.Join(errs...)
+}
+
+// shutDown stops the informers of a factory. The wait for them has a limit: an event handler that hangs must neither keep a
+// cluster from being removed, nor the process from releasing the Lease and exiting.
+func shutDown(factory *shared.Factory) error {
+	ctx, cancel := context.WithTimeout(context.Background(), cancelGracePeriod)
+	defer cancel()
+	return factory.Shutdown(ctx)
 }
 
 // lead waits for the Lease, lets the controllers and tasks run until the shutdown begins, and waits for them. If the Lease is
@@ -182,7 +173,7 @@ func (m *Manager) activate(confirm bool) {
 func (m *Manager) logUnusableCaches(ctx context.Context) error {
 	return wait.PollUntilContextCancel(ctx, 30*time.Second, false, func(context.Context) (bool, error) {
 		for _, i := range m.factory.Monitor().Informers() {
-			if err := i.SyncError(); err != nil {
+			if err := informer.SyncError(metav1.NamespaceAll, i); err != nil {
 				m.logger.Error(err, "Objects wait for a cache", "resource", i.String(), "namespace", i.Namespace(), "cluster", i.Cluster())
 			}
 		}

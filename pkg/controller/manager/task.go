@@ -21,7 +21,7 @@ func (m *Manager) AddTask(task func(context.Context) error) {
 }
 
 func (m *Manager) initialControllersCanStart() bool {
-	return !slices.ContainsFunc(m.listControllers(), func(c *managed) bool { return c.isInitial && !c.canStart() })
+	return !slices.ContainsFunc(m.controllers.list(), func(c *managed) bool { return c.isInitial && !c.canStart() })
 }
 
 // runAsLeader calls f in the background once this process is the leader, with a context that ends when the shutdown begins.

@@ -72,7 +72,7 @@ func (m *Manager) reconcile(ctx context.Context, c *managed, key cache.ObjectNam
 // RoleBinding, must neither hold up the others nor block a rollout of this process.
 func (c *managed) syncError() error {
 	for _, i := range c.required {
-		if i.Namespace() != corev1.NamespaceAll && i.SyncError() == nil && informer.SyncError(i.Namespace(), c.required...) == nil {
+		if i.Namespace() != corev1.NamespaceAll && informer.SyncError(i.Namespace(), c.required...) == nil {
 			return nil
 		}
 	}

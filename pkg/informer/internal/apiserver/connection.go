@@ -37,7 +37,11 @@ const (
 // Connection is one HTTP/2 connection to an API server, which is opened again when needed. With HTTP/1.1 it is one for
 // each request in flight, and a probe says nothing about the others. It is safe for concurrent use.
 type Connection struct {
+	// Host is that of the config.
+	Host string
+
 	rest        *rest.RESTClient
+	isClosed    atomic.Bool
 	dialer      *connrotation.Dialer // knows the open TCP connections
 	openWatches atomic.Int32
 	silentConn  atomic.Pointer[net.Conn] // the latest TCP connection that was closed because of a silent watch
@@ -57,8 +61,7 @@ type probeState struct {
 }
 
 // Connect returns a Connection that no other client of config shares, unless config has a Transport. It sends no request.
-// With an error it still returns a Connection, whose Err and Close work.
-func Connect(config *rest.Config, version schema.GroupVersion) (_ *Connection, err error) {
+func Connect(config *rest.Config, version schema.GroupVersion) (*Connection, error) {
 	config = rest.CopyConfig(config)
 	config.GroupVersion = &version
 	config.APIPath = dynamic.LegacyAPIPathResolverFunc(version.WithKind(""))
@@ -72,15 +75,32 @@ func Connect(config *rest.Config, version schema.GroupVersion) (_ *Connection, e
 	if config.Dial == nil {
 		config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext // as client-go does
 	}
-	c := &Connection{dialer: connrotation.NewDialer(config.Dial), prober: make(chan struct{}, 1)}
-	config.Dial = c.dialer.DialContext
+	c := &Connection{Host: config.Host, dialer: connrotation.NewDialer(config.Dial), prober: make(chan struct{}, 1)}
+	config.Dial = c.dial
+	client, err := rest.RESTClientFor(config)
+	if err != nil {
+		return nil, err
+	}
+	c.rest = client
 	c.recordRead() // schedules the first probe
-	c.rest, err = rest.RESTClientFor(config)
-	return c, err
+	return c, nil
 }
 
-// Close closes the TCP connections, unless they are those of the config's Transport. Go would keep them for 90 seconds.
-func (c *Connection) Close() { c.dialer.CloseAll() }
+// dial closes a TCP connection that is established after Close. Go goes on dialing when the request is canceled.
+func (c *Connection) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := c.dialer.DialContext(ctx, network, address)
+	if err == nil && c.isClosed.Load() {
+		conn.Close()
+		return nil, net.ErrClosed
+	}
+	return conn, err
+}
+
+// Close closes the TCP connections for good, unless they are those of the config's Transport. Go would keep them for 90 seconds.
+func (c *Connection) Close() {
+	c.isClosed.Store(true)
+	c.dialer.CloseAll()
+}
 
 // closeSilent closes the connection of a silent watch. A proxy may respond to HTTP/2 pings on a connection whose backend
 // is gone, and Go would reuse that connection forever.

@@ -28,8 +28,8 @@ const (
 var (
 	// ErrNoResponse means that not even the response headers of a watch have arrived within the idle timeout.
 	ErrNoResponse = errors.New("no response to a watch")
-	// ErrCannotConnect means that Client.Watch has run out of retries.
-	ErrCannotConnect = errors.New("cannot open a watch")
+	// ErrCannotOpen means that Client.Watch has run out of retries.
+	ErrCannotOpen = errors.New("cannot open a watch")
 )
 
 // Watch is an open watch. Next is for one goroutine; the other methods are safe for concurrent use.
@@ -47,12 +47,13 @@ type Watch struct {
 // Watch opens a watch, which the API server is asked to end just before the idle timeout. So even the watch of a quiet
 // resource shows within that time whether it works.
 //
-// Watch calls onError for every failed request, unless the resource does not support watches. It retries connection
-// errors for up to 30 seconds.
+// Watch calls onError for every failed request, unless the resource does not support watches. It retries after a
+// connection error for 15 to 30 seconds, and after a 429 for 45 to 90.
 func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout time.Duration, onError func(error)) (*Watch, error) {
 	idleTimeout = max(idleTimeout, minIdleTimeout)
 	o.Watch, o.TimeoutSeconds = true, new(timeoutSeconds(idleTimeout))
-	for delay := baseRetryDelay; delay <= maxRetryDelay; delay *= 2 {
+	delay := baseRetryDelay
+	for attempt := 1; ; attempt++ {
 		requestCtx, idle := startIdleTimer(ctx, idleTimeout, c.Connection.closeSilent)
 		w := &Watch{start: time.Now(), connection: c.Connection, idle: idle, silentConnAtStart: c.Connection.silentConn.Load()}
 		body, err := idle.guard(c.get(requestCtx, o))
@@ -68,11 +69,27 @@ func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout tim
 		if w.WasSilent() {
 			return nil, ErrNoResponse
 		}
-		if isAPIError(err) || !sleep(ctx, wait.Jitter(delay, 1)) {
+		if maxAttempts(err) == 1 || !sleep(ctx, wait.Jitter(delay, 1)) {
 			return nil, err
 		}
+		if attempt >= maxAttempts(err) {
+			return nil, ErrCannotOpen
+		}
+		delay = min(2*delay, maxRetryDelay)
 	}
-	return nil, ErrCannotConnect
+}
+
+// maxAttempts returns how often a watch that fails with err is requested.
+func maxAttempts(err error) int {
+	switch {
+	case apierrors.IsTooManyRequests(err):
+		// The relist that follows adds to the load of a server that is overloaded, so it comes late. But it must come: a server
+		// whose watch cache cannot start, as with a dead conversion webhook, rejects each watch with a 429 and still serves lists.
+		return 6
+	case isAPIError(err):
+		return 1
+	}
+	return 4
 }
 
 // timeoutSeconds is 27 or 28 for an idle timeout of 30 seconds. It varies, so that informers do not stay in step.

@@ -2,11 +2,13 @@ package staleness
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 )
 
@@ -46,15 +48,15 @@ func (c *Checker) confirm(ctx context.Context) bool {
 	if !pollUntil(ctx, func() bool { return c.cache.HasSynced() || c.tracker.Snapshot().NotInstalled() }) {
 		return false
 	}
-	before := versionsOf(c.cache.Store.List())
+	before := VersionsOf(c.cache.Store.List())
 	live, err := c.list(ctx, len(before))
 	if err != nil {
 		return ctx.Err() == nil && apierrors.IsNotFound(err) // an optional resource that is not served has nothing to miss
 	}
 
-	listed := versionsOf(live.Items)
+	listed := VersionsOf(live.Items)
 	hasCaughtUp := func() bool {
-		if isBehind(before, versionsOf(c.cache.Store.List()), listed, live.ResourceVersion) {
+		if isBehind(before, VersionsOf(c.cache.Store.List()), listed, live.ResourceVersion) {
 			return false
 		}
 		// After a failed request the cache may match, but only a relist gets it out of its backoff.
@@ -72,7 +74,7 @@ func (c *Checker) confirm(ctx context.Context) bool {
 
 // isBehind reports whether the store lacks something that a consistent read has listed. before and now are what the store had
 // before that read, and what it has now.
-func isBehind(before, now, listed versions, listVersion string) bool {
+func isBehind(before, now, listed Versions, listVersion string) bool {
 	for key, cached := range now.differentFrom(listed) {
 		hadListedVersion := listed[key] != "" && before[key] == listed[key] // and the watch has moved on since
 		// A version that is ahead of the list counts only if it has just arrived. Otherwise it is from before a restore of etcd.
@@ -87,16 +89,32 @@ func isBehind(before, now, listed versions, listVersion string) bool {
 // relistAndWait returns true once a new list has reached the store or has found the resource not served, or false if ctx is
 // canceled first.
 func (c *Checker) relistAndWait(ctx context.Context) bool {
-	start, versionBefore := time.Now(), c.cache.Store.LastStoreSyncResourceVersion()
-	wantedList := c.tracker.requestRelist()
+	start, wantedList := time.Now(), c.tracker.requestRelist()
+	var s Snapshot
+	hasListed := func() bool {
+		s = c.tracker.Snapshot()
+		return s.completedList >= wantedList || s.NotFoundAt.After(start)
+	}
+	if !pollUntil(ctx, hasListed) {
+		return false
+	}
+	return s.completedList < wantedList || c.waitForStore(ctx, s.listVersion)
+}
+
+// waitForStore returns true once the list that the Reflector has just received is in the store, or false if ctx is canceled first.
+//
+// The resourceVersion alone does not tell that. A store that has lost an event may have it already, and after a restore of etcd the
+// store is ahead of it. So each object must also be seen as it was delivered, though not all at once: they may keep changing.
+func (c *Checker) waitForStore(ctx context.Context, listVersion string) bool {
+	differences := func() Versions { return VersionsOf(c.cache.Store.List()).differentFrom(c.cache.Delivered()) }
+	pending := differences()
 	return pollUntil(ctx, func() bool {
-		s, version := c.tracker.Snapshot(), c.cache.Store.LastStoreSyncResourceVersion()
-		if s.NotFoundAt.After(start) {
-			return true
-		}
-		// To be ahead of the list is not enough: after a restore of etcd, the store is ahead until it has been replaced.
-		hasPassedList := version != versionBefore && !isKnownOlder(version, s.listVersion)
-		return s.completedList >= wantedList && (version == s.listVersion || hasPassedList)
+		different := differences()
+		maps.DeleteFunc(pending, func(key cache.ObjectName, _ string) bool {
+			_, isDifferent := different[key]
+			return !isDifferent
+		})
+		return len(pending) == 0 && !isKnownOlder(c.cache.Store.LastStoreSyncResourceVersion(), listVersion)
 	})
 }
 

@@ -1,0 +1,52 @@
+package informer
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// listedFile matches a line in the list of files of a package comment.
+var listedFile = regexp.MustCompile(`(?m)^\t(\w+\.go) `)
+
+// A reader who follows the order of a package comment never meets a name that is declared further on.
+func TestFilesUseEachOtherInTheDocumentedOrder(t *testing.T) {
+	for _, dir := range []string{".", "shared", "adopt"} {
+		positions, files := token.NewFileSet(), map[string]*ast.File{}
+		paths, _ := filepath.Glob(filepath.Join(dir, "*.go")) // the pattern is valid
+		var all []*ast.File
+		for _, path := range slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") }) {
+			file, err := parser.ParseFile(positions, path, nil, parser.ParseComments)
+			if err != nil {
+				t.Fatal(err)
+			}
+			files[filepath.Base(path)], all = file, append(all, file)
+		}
+		order := []string{"doc.go"}
+		for _, match := range listedFile.FindAllStringSubmatch(files["doc.go"].Doc.Text(), -1) {
+			order = append(order, match[1])
+		}
+		for name := range files {
+			if !slices.Contains(order, name) {
+				t.Errorf("%s/doc.go: got no line for %s, want one", dir, name)
+			}
+		}
+
+		// Without an importer, the names of other packages are errors. Those of this one are resolved all the same.
+		info := &types.Info{Uses: map[*ast.Ident]types.Object{}}
+		_, _ = (&types.Config{Error: func(error) {}}).Check(dir, positions, all, info)
+		rank := func(p token.Pos) int { return slices.Index(order, filepath.Base(positions.Position(p).Filename)) }
+		for use, declared := range info.Uses {
+			if declared.Pos().IsValid() && rank(declared.Pos()) > rank(use.Pos()) {
+				t.Errorf("%v: got a use of %s, which is declared in %s, want only names of earlier files",
+					positions.Position(use.Pos()), use.Name, order[rank(declared.Pos())])
+			}
+		}
+	}
+}

@@ -1,0 +1,30 @@
+package shared
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// BenchmarkWrite times a write that concerns one informer of a Factory, beside others of the same and of other resources.
+func BenchmarkWrite(b *testing.B) {
+	for _, informers := range []int{10, 2000} {
+		b.Run(fmt.Sprint("informers=", informers), func(b *testing.B) {
+			f := NewFactory(newFakeServer("").config(), FactoryOptions{})
+			scope := f.NewScope(b.Context())
+			Namespaced[*Widget](scope, widgetResource, informer.Options{Namespace: "n"})
+			for n := 1; n < informers; n++ {
+				resource := widgetResource
+				if n%2 == 0 {
+					resource.Resource = fmt.Sprint("kind", n)
+				}
+				Namespaced[*Widget](scope, resource, informer.Options{Namespace: fmt.Sprint("team-", n)})
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				create(b, f, "widgets", widget("a", "u", 11))
+			}
+		})
+	}
+}
