@@ -3,6 +3,7 @@ package shared
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/cache"
@@ -15,7 +16,7 @@ import (
 type indexer struct{ group *group }
 
 func (x indexer) GetByKey(key string) (any, bool, error) {
-	namespace, _, _ := cache.SplitMetaNamespaceKey(key) // no object has an invalid key
+	namespace, _, _ := strings.Cut(key, "/") // if the key has none, only an informer for all namespaces can have it
 	i, err := x.group.informerFor(namespace)
 	if err != nil {
 		return nil, false, err
