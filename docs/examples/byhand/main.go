@@ -238,7 +238,7 @@ func (c *controller) reconcile(ctx context.Context, key cache.ObjectName) error 
 	if err != nil {
 		return err
 	}
-	pods := int32(len(podKeys))
+	pods := int32(len(podKeys)) // also those that are being deleted, which still hold their names
 	log.Printf("6 reconcile      reads spec.replicas=%d status.replicas=%d pods=%d", *rs.Spec.Replicas, rs.Status.Replicas, pods)
 
 	switch {

@@ -83,9 +83,10 @@ func (c *CronJob) Plan(jobs []*batchv1.Job, now time.Time) (Plan, error) {
 		switch {
 		case job.Status.Succeeded+job.Status.Failed == 0: // a Job has one attempt
 			plan.Status.Active++
+		case job.DeletionTimestamp != nil: // it is no part of the history any more
 		case kept < c.Spec.History:
 			kept++
-		case job.DeletionTimestamp == nil:
+		default:
 			plan.Delete = append(plan.Delete, job)
 		}
 	}
