@@ -158,7 +158,8 @@ func TestListersAndHandlersAgreeWithClientGo(t *testing.T) {
 				}
 				list.Store(widgetList(version, slices.Sorted(maps.Values(objects))...))
 				if random.IntN(8) == 0 { // only a relist shows this change
-					server.send(event("ERROR", `{"apiVersion":"v1","kind":"Status","status":"Failure","reason":"Expired","code":410}`), noData)
+					const expired = `{"apiVersion":"v1","kind":"Status","status":"Failure","reason":"Expired","code":410}`
+					server.send(event("ERROR", expired), noData)
 				} else {
 					server.send(event(eventType, o))
 				}

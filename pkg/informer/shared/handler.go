@@ -25,7 +25,7 @@ func (h *handler) start(ctx context.Context) {
 		return
 	}
 	stopWaiting := context.AfterFunc(h.factory.standby, func() { h.registerUntil(ctx) })
-	context.AfterFunc(ctx, func() { stopWaiting() })
+	afterEither(ctx, h.factory.lifetime, func() { stopWaiting() })
 }
 
 func (h *handler) registerUntil(ctx context.Context) {
@@ -37,7 +37,7 @@ func (h *handler) registerUntil(ctx context.Context) {
 		return // the informer has stopped
 	}
 	h.registration.Store(&registration)
-	context.AfterFunc(ctx, func() {
+	afterEither(ctx, h.factory.lifetime, func() {
 		// An informer that stops removes its handlers itself, and blocks this call until all of them have returned.
 		if h.factory.keepsRunning(h.group) {
 			_ = h.informer.RemoveEventHandler(registration) // fails only for the registration of another informer
