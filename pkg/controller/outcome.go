@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,8 +16,12 @@ type Outcome struct {
 	Duration  time.Duration
 	Priority  Priority
 	Result    ResultType
-	Reason    string   // the error, or Result.Reason
+	Reason    string   // the loop and the error, or else Result.Reason
 	Writes    []string // the first 20, such as "PATCH deployments/web 200"; see RecordWrites
+
+	Triggers     []Trigger // the first 10 things that have enqueued the key since its previous reconcile began
+	MoreTriggers int       // how many others there were
+	Loop         *Loop     // nil unless the key is in a hot loop. Result is then ResultLoop or ResultTerminal.
 
 	QueueDuration time.Duration // how long the key had waited for a worker with that Priority
 	RetryAfter    time.Duration // the delay that the error asks for, or 0; see the function RetryAfter
@@ -29,6 +34,34 @@ type Outcome struct {
 func (o Outcome) String() string {
 	text := fmt.Sprintf("%s %s in %s", o.StartTime.Format(time.TimeOnly), o.Result, o.Duration.Round(time.Millisecond))
 	return strings.Join(append([]string{text}, o.Writes...), ", ")
+}
+
+// DescribeTriggers returns the triggers in one line.
+func (o Outcome) DescribeTriggers() string {
+	var descriptions []string
+	for _, t := range o.Triggers {
+		descriptions = append(descriptions, t.String())
+	}
+	descriptions = slices.Compact(descriptions)
+	if o.MoreTriggers > 0 {
+		descriptions = append(descriptions, fmt.Sprint(o.MoreTriggers, " more"))
+	}
+	return strings.Join(descriptions, "; ")
+}
+
+// inLoop returns the outcome of a reconcile that is part of a hot loop. A terminal error stays terminal, because it must not be
+// retried.
+func (o Outcome) inLoop(loop Loop) Outcome {
+	if o.failed() {
+		o.Reason = loop.String() + ". It also fails: " + o.Reason
+	} else {
+		o.Reason = loop.String()
+	}
+	if o.Result != ResultTerminal {
+		o.Result = ResultLoop
+	}
+	o.Loop = &loop
+	return o
 }
 
 func (o Outcome) failed() bool { return o.Result != ResultSuccess && o.Result != ResultRequeueAfter }
@@ -47,4 +80,5 @@ const (
 	ResultBlocked      ResultType = "blocked"  // Invalid or AlreadyExists: a user probably has to act
 	ResultTimeout      ResultType = "timeout"
 	ResultPanic        ResultType = "panic"
+	ResultLoop         ResultType = "loop" // a hot loop, with or without an error
 )

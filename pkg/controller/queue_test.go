@@ -184,6 +184,23 @@ func TestRandomCallsHaveTheSameEffectAsInClientGo(t *testing.T) {
 
 func compareKeys(a, b cache.ObjectName) int { return strings.Compare(a.String(), b.String()) }
 
+func TestEntryShowsADelayThatFollowsOneThatHasPassed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, k := newQueue(t, Options{}), key("a", "web")
+		q.AddAfter(k, time.Second)
+		q.Add(k)
+		q.Get()
+		advance(2 * time.Second)
+		q.AddAfter(k, time.Minute)
+		q.Done(k)
+		drain(q)
+
+		if got := q.Entries(); len(got) != 1 || time.Until(got[0].Due) != time.Minute {
+			t.Errorf("got the entries %v, want one that is due in a minute", got)
+		}
+	})
+}
+
 func TestDoneWithoutGetLosesNoKey(t *testing.T) {
 	q := newQueue(t, Options{})
 	q.Done(key("a", "unknown"))

@@ -12,10 +12,13 @@ import (
 // HistorySize is the number of outcomes that Queue.Recent returns at most.
 const HistorySize = 1000
 
+// maxOutcomeTriggers is how many triggers an Outcome has at most.
+const maxOutcomeTriggers = 10
+
 // tracker follows each key through its states, and leaves the order of the queued keys to a fairQueue. It has two callers:
 //
 //   - client-go's workqueue stores its keys here, through the interface workqueue.Queue: Push, Touch, Len and Pop.
-//   - That interface passes nothing but keys. So Queue reports a key's priority, delay and outcome directly, and when it
+//   - That interface passes nothing but keys. So Queue reports a key's triggers, delay and outcome directly, and when it
 //     is done.
 type tracker struct {
 	mu      sync.Mutex
@@ -31,6 +34,48 @@ type item struct {
 	changed      time.Time     // when it was last added with more than Low
 	waited       time.Duration // for a worker, before its latest reconcile
 	position     position      // belongs to the fairQueue
+
+	pending, current triggerList // since the latest reconcile began, and of that reconcile
+	hasHeldTriggers  bool        // the key was not added for some of the pending ones
+	detector         loopDetector
+}
+
+// triggerList is a bounded list of triggers.
+type triggerList struct {
+	kept    []*Trigger
+	omitted int
+}
+
+func (i *item) addTrigger(trigger *Trigger) {
+	limit := maxOutcomeTriggers
+	if !i.detector.wroteAt.IsZero() {
+		limit = maxLoopSize
+	}
+	switch {
+	case trigger.Kind == "" && slices.Contains(i.pending.kept, trigger): // such as the initial list, for each of many objects
+	case len(i.pending.kept) < limit:
+		i.pending.kept = append(i.pending.kept, trigger)
+	default:
+		i.pending.omitted++
+	}
+}
+
+func (i *item) raisePriority(priority Priority, now time.Time) {
+	i.nextPriority = max(i.nextPriority, priority)
+	if priority > Low {
+		i.changed = now
+	}
+}
+
+// waitsForRetry reports whether a trigger leaves a key that is not being processed in its backoff. No event is lost by that,
+// because the retry is scheduled or queued already.
+func (i *item) waitsForRetry(trigger *Trigger) bool {
+	return i.State != Idle && i.Last.Result == ResultLoop && i.detector.continues(trigger)
+}
+
+// isAtRest reports whether the key is only kept because the event of its latest write may still come.
+func (i *item) isAtRest() bool {
+	return i.State == Idle && i.Last.ConsecutiveFailures == 0 && len(i.pending.kept) == 0
 }
 
 func (i *item) enter(s State, now time.Time) { i.State, i.Since = s, now }
@@ -51,20 +96,30 @@ func (t *tracker) update(key cache.ObjectName, f func(i *item, now time.Time)) {
 	f(i, now)
 }
 
-// setPriority is called before a key is added.
-func (t *tracker) setPriority(key cache.ObjectName, priority Priority) {
+// addTrigger is called before a key is added. If it returns true, the key must not be added.
+func (t *tracker) addTrigger(key cache.ObjectName, trigger *Trigger) (isHeld bool) {
 	t.update(key, func(i *item, now time.Time) {
-		i.nextPriority = max(i.nextPriority, priority)
-		if priority > Low {
-			i.changed = now
+		i.addTrigger(trigger)
+		if i.State == Processing {
+			// Until done. Only then is it known whether the key loops, and an event can arrive before the response to its write.
+			isHeld = i.detector.repetitions > 0
+		} else {
+			isHeld = i.waitsForRetry(trigger)
+		}
+		if isHeld {
+			i.hasHeldTriggers = true
+		} else {
+			i.raisePriority(trigger.priority, now)
 		}
 	})
+	return isHeld
 }
 
 // setDelay is called before a key is added with a delay.
 func (t *tracker) setDelay(key cache.ObjectName, delay time.Duration) {
 	t.update(key, func(i *item, now time.Time) {
-		if due := now.Add(delay); i.Due.IsZero() || due.Before(i.Due) {
+		// Like client-go, which keeps the earlier of two times, and forgets one when it has come.
+		if due := now.Add(delay); !i.Due.After(now) || due.Before(i.Due) {
 			i.Due = due
 		}
 		if i.State == Idle {
@@ -111,29 +166,79 @@ func (t *tracker) Pop() cache.ObjectName {
 	now := time.Now()
 	i := t.order.pop(now)
 	i.waited = now.Sub(i.Since)
+	if !i.detector.isAlert(i.Since) {
+		i.detector = loopDetector{}
+	}
 	// If an event has enqueued the key before it was due, client-go will still add it at that time, so Due stays.
-	if !i.Due.After(now) {
+	isDue := !i.Due.IsZero() && !i.Due.After(now)
+	if isDue {
 		i.Due = time.Time{}
 	}
+	switch {
+	case !isDue && len(i.pending.kept) > 0:
+	case i.Last.ConsecutiveFailures > 0:
+		i.addTrigger(retryTrigger)
+	default:
+		i.addTrigger(requeueTrigger)
+	}
+	i.current, i.pending, i.hasHeldTriggers = i.pending, triggerList{}, false
 	i.enter(Processing, now)
 	return i.Key
 }
 
+// mayLoop reports whether the detector of a key that is being processed needs to know what it writes.
+func (t *tracker) mayLoop(key cache.ObjectName) (mayLoop bool) {
+	t.update(key, func(i *item, _ time.Time) { mayLoop = !i.detector.wroteAt.IsZero() })
+	return mayLoop
+}
+
 // record keeps the outcome of a reconcile. It returns it with the fields filled in that only the tracker knows.
-func (t *tracker) record(o Outcome) Outcome {
-	t.update(o.Key, func(i *item, _ time.Time) {
+func (t *tracker) record(o Outcome, hasWritten bool, objects []write) Outcome {
+	t.update(o.Key, func(i *item, now time.Time) {
 		o.Priority, o.QueueDuration = i.Priority, i.waited
+		for _, trigger := range i.current.kept[:min(len(i.current.kept), maxOutcomeTriggers)] {
+			o.Triggers = append(o.Triggers, *trigger)
+		}
+		o.MoreTriggers = len(i.current.kept) - len(o.Triggers) + i.current.omitted
+
+		i.detector.observe(reconcileRecord{
+			triggers:       i.current.kept,
+			lacksTriggers:  i.current.omitted > 0,
+			laterTriggers:  i.pending.kept,
+			hasWritten:     hasWritten,
+			writtenObjects: objects,
+		}, now)
+		if loop := i.detector.loop(); loop != nil {
+			o = o.inLoop(*loop)
+		}
 		if o.failed() {
 			o.ConsecutiveFailures = i.Last.ConsecutiveFailures + 1
 			o.FailingSince = cmp.Or(i.Last.FailingSince, o.StartTime)
 		}
 		i.Last = o
-		if len(t.history) == HistorySize {
-			t.history = t.history[1:]
-		}
-		t.history = append(t.history, o)
+		t.addToHistory(o)
 	})
 	return o
+}
+
+// addToHistory also forgets a key at rest when its latest outcome leaves the history. That bounds their number without a timer.
+func (t *tracker) addToHistory(o Outcome) {
+	if len(t.history) == HistorySize {
+		oldest := t.history[0]
+		if i := t.items[oldest.Key]; i != nil && i.isAtRest() && i.Last.StartTime.Equal(oldest.StartTime) {
+			delete(t.items, oldest.Key)
+		}
+		t.history[0], t.history = Outcome{}, t.history[1:]
+	}
+	t.history = append(t.history, o)
+}
+
+// hasOtherWriterLeft reports whether a key waits in the backoff of a loop that is over.
+func (t *tracker) hasOtherWriterLeft(key cache.ObjectName) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	i := t.items[key]
+	return i != nil && i.State == Delayed && i.detector.hasOtherWriterLeft(i.pending.kept, time.Now())
 }
 
 // abandon is called for a key that is still being processed, but no longer holds a worker.
@@ -145,25 +250,41 @@ func (t *tracker) abandon(key cache.ObjectName) {
 	}
 }
 
-// done moves a processed key to its next state, or forgets it.
-func (t *tracker) done(key cache.ObjectName) {
+// done moves a processed key to its next state, or forgets it. It returns true if the key has to be added, for a trigger that was
+// held meanwhile.
+func (t *tracker) done(key cache.ObjectName) (needsAdd bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	i, now := t.items[key], time.Now()
 	if i == nil || i.State != Processing { // client-go allows Done without Get
-		return
+		return false
 	}
 	t.order.finish(i, now)
-	switch {
-	case !i.Due.IsZero():
+	i.current = triggerList{}
+	if i.Due.IsZero() {
+		i.enter(Idle, now) // a terminal error stays visible until the next reconcile
+	} else {
 		i.enter(Delayed, now)
-	case i.Last.ConsecutiveFailures > 0: // a terminal error stays visible until the next reconcile
-		i.enter(Idle, now)
-	case i.nextPriority > Low: // it was added meanwhile, and client-go is about to call Push, which needs the priority
-		i.enter(Idle, now)
-	default:
+	}
+	if i.isAtRest() && !i.detector.isAlert(now) {
 		delete(t.items, key)
 	}
+	return i.hasHeldTriggers && i.releaseTriggers(now)
+}
+
+// releaseTriggers reports whether one of the triggers that have arrived during a reconcile needs another at once.
+func (i *item) releaseTriggers(now time.Time) (needsAdd bool) {
+	if i.pending.omitted > 0 {
+		i.raisePriority(Normal, now)
+		needsAdd = true
+	}
+	for _, trigger := range i.pending.kept {
+		if !i.waitsForRetry(trigger) {
+			i.raisePriority(trigger.priority, now)
+			needsAdd = true
+		}
+	}
+	return needsAdd
 }
 
 func (t *tracker) entries() []Entry {
@@ -171,7 +292,9 @@ func (t *tracker) entries() []Entry {
 	defer t.mu.Unlock()
 	entries := make([]Entry, 0, len(t.items))
 	for _, i := range t.items {
-		entries = append(entries, i.Entry)
+		if !i.isAtRest() {
+			entries = append(entries, i.Entry)
+		}
 	}
 	return entries
 }

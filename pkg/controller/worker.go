@@ -21,7 +21,8 @@ type ReconcileFunc func(ctx context.Context, key cache.ObjectName) (Result, erro
 
 // Result is what a successful reconcile returns. It is ignored if there is an error.
 type Result struct {
-	// RequeueAfter requeues the key after this delay, even without an event. Zero means never.
+	// RequeueAfter requeues the key after this delay, even without an event. Zero means never. A negative delay, as that until a
+	// deadline which has just passed, requeues it with backoff.
 	RequeueAfter time.Duration
 	// Reason says what the object is waiting for. Leave it empty for a periodic requeue of a converged object.
 	Reason string
@@ -86,15 +87,19 @@ func (q *Queue) ProcessNextItem(ctx context.Context, reconcile ReconcileFunc) bo
 
 // process reconciles a key, reports the outcome, and requeues the key if necessary.
 func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) {
-	start, writes := time.Now(), &writeLog{namespace: key.Namespace}
+	start := time.Now()
+	writes := &writeLog{namespace: key.Namespace, readsResponses: q.tracker.mayLoop(key)}
 	o, requeueAfter := q.call(context.WithValue(ctx, writeLogKey{}, writes), key, reconcile)
-	o.Key, o.StartTime, o.Duration, o.Writes = key, start, time.Since(start), writes.list()
+	o.Key, o.StartTime, o.Duration = key, start, time.Since(start)
 	if o.failed() {
 		o.Reason = fmt.Sprintf("%.*s", maxErrorLength, o.Reason)
 	}
 
+	var hasWritten bool
+	var objects []write
+	o.Writes, hasWritten, objects = writes.contents()
+	o = q.tracker.record(o, hasWritten && !q.Options.DisableLoopDetection, objects)
 	logOutcome(klog.FromContext(ctx), o)
-	o = q.tracker.record(o)
 	if q.Options.OnReconcile != nil {
 		q.Options.OnReconcile(o)
 	}
@@ -114,7 +119,7 @@ func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile Reconc
 
 	result, err := reconcile(ctx, key)
 	switch {
-	case err == nil && result.RequeueAfter > 0:
+	case err == nil && result.RequeueAfter != 0:
 		return Outcome{Result: ResultRequeueAfter, Reason: result.Reason}, result.RequeueAfter
 	case err == nil:
 		return Outcome{Result: ResultSuccess, Reason: result.Reason}, 0
@@ -125,17 +130,27 @@ func (q *Queue) call(ctx context.Context, key cache.ObjectName, reconcile Reconc
 	}
 }
 
-// requeue is the only place that decides whether a key is reconciled again without an event.
+// requeue is the only place that decides whether a key is reconciled again without an event. requeueAfter is zero after an error.
 func (q *Queue) requeue(o Outcome, requeueAfter time.Duration) {
-	switch o.Result {
-	case ResultSuccess, ResultTerminal:
+	switch {
+	case o.Result == ResultSuccess, o.Result == ResultTerminal:
 		q.Forget(o.Key) // resets the backoff
-	case ResultRequeueAfter:
+	case o.Result == ResultRequeueAfter && requeueAfter > 0:
 		q.Forget(o.Key)
 		q.AddAfter(o.Key, requeueAfter)
+	case o.Result == ResultLoop && requeueAfter > 0:
+		q.AddAfter(o.Key, min(q.Options.RateLimiter.When(o.Key), requeueAfter))
 	default:
-		backoff := q.Options.RateLimiter.When(o.Key)
-		q.AddAfter(o.Key, max(backoff, o.RetryAfter))
+		q.AddAfter(o.Key, max(q.Options.RateLimiter.When(o.Key), o.RetryAfter))
+	}
+
+	// If the other writer of a loop has left, this reconcile was the repair, and the key must not fail for another whole backoff.
+	if o.Result == ResultLoop && !o.Loop.OwnWrite && o.RetryAfter == 0 {
+		time.AfterFunc(reactionTime, func() {
+			if q.tracker.hasOtherWriterLeft(o.Key) {
+				q.addForTrigger(o.Key, retryTrigger)
+			}
+		})
 	}
 }
 
@@ -143,10 +158,13 @@ func (q *Queue) requeue(o Outcome, requeueAfter time.Duration) {
 var controlCharacters = regexp.MustCompile(`[^\P{C}\n\t]+`)
 
 func logOutcome(logger klog.Logger, o Outcome) {
+	if verbose := logger.V(4); verbose.Enabled() {
+		logger = klog.LoggerWithValues(logger, "triggers", o.DescribeTriggers())
+	}
 	if !o.failed() {
 		logger.V(4).Info("Reconciled", "result", o.Result, "duration", o.Duration, "reason", o.Reason)
 		return
 	}
-	printable := errors.New(controlCharacters.ReplaceAllStringFunc(o.Reason, strconv.Quote))
-	logger.Error(printable, "Reconcile failed", "result", o.Result, "duration", o.Duration)
+	escaped := errors.New(controlCharacters.ReplaceAllStringFunc(o.Reason, strconv.Quote))
+	logger.Error(escaped, "Reconcile failed", "result", o.Result, "duration", o.Duration)
 }

@@ -195,6 +195,19 @@ tests:
     - {labels: '{alertname="SteadwatchObjectsNotReady", severity="info", namespace="shop"}', value: 1}
     - {labels: '{alertname="SteadwatchObjectsFailing", severity="warning", namespace="system"}', value: 1}
 
+- name: an object that is Ready is in a hot loop
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_failing_objects{instance="a", controller="snapshot", namespace="system"}', values: 1x60}
+  - {series: 'steadwatch_reconcile_duration_seconds_count{instance="a", controller="snapshot", result="loop"}', values: 0+2x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchObjectsFailing", severity="warning", namespace="system"}', value: 1}
+
 - name: a terminal error of a kind without conditions
   interval: 1m
   input_series:

@@ -1,6 +1,7 @@
 package applicationroute
 
 import (
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -13,6 +14,14 @@ import (
 func trimMetadata(o informer.Object) {
 	m := o.(metav1.ObjectMetaAccessor).GetObjectMeta().(*metav1.ObjectMeta)
 	*m = informer.Identity(m)
+}
+
+// trimMetadataOf is trimMetadata for a core kind that is cached in a Go type of another name. Triggers then name the kind.
+func trimMetadataOf(kind string) func(informer.Object) {
+	return func(o informer.Object) {
+		trimMetadata(o)
+		o.GetObjectKind().SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kind))
+	}
 }
 
 // childTrimmer has the transform for HTTPRoutes and ListenerSets.

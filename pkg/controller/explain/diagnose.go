@@ -207,6 +207,9 @@ func diagnoseWorker(e controller.Entry, o metav1.Object) diagnosis {
 func diagnoseError(last controller.Outcome, conditions []metav1.Condition) diagnosis {
 	d := diagnosis{Verdict: retrying, Stage: atWorker, Why: last.Reason, Since: last.FailingSince}
 	switch {
+	case last.Loop != nil:
+		d.Why, _, _ = strings.Cut(d.Why, "\n") // it may also panic
+		d.Verdict, d.Do = diagnoseLoop(*last.Loop)
 	case last.Result == controller.ResultPanic, last.Result == controller.ResultTimeout:
 		d.Verdict = broken
 		d.Why, _, _ = strings.Cut(d.Why, "\n") // the stack is in the log
@@ -218,6 +221,18 @@ func diagnoseError(last controller.Outcome, conditions []metav1.Condition) diagn
 		d.Do = fmt.Sprintf("The error asks for a delay of %s before each retry. If it persists, fix its cause.", last.RetryAfter)
 	}
 	return d
+}
+
+// diagnoseLoop returns the verdict and the advice for a hot loop.
+func diagnoseLoop(loop controller.Loop) (verdict, string) {
+	switch {
+	case loop.Trigger.Type == controller.TriggerDeleted:
+		return blocked, "Find out in the API server's audit log who deletes it, and stop that. Until then it is missing during each " +
+			"backoff, whatever the status says."
+	case loop.OwnWrite:
+		return broken, "This is a bug in the controller. A reconcile must write only what has changed, and no timestamp or random value."
+	}
+	return blocked, "Let only one of the two set that field. Until then it has the other writer's value during each backoff."
 }
 
 // diagnoseStatus is for an object whose last reconcile has not failed.

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -219,6 +220,26 @@ func TestDiagnoseFailedReconcile(t *testing.T) {
 			last := controller.Outcome{Result: test.result, Reason: test.reason, ConsecutiveFailures: 1}
 			checkDiagnosis(t, diagnoseWebApp(test.app, controller.Entry{State: controller.Delayed, Last: last}), test.want)
 		})
+	}
+}
+
+func TestDiagnoseLoop(t *testing.T) {
+	changed := controller.Trigger{Type: controller.TriggerChanged}
+	for advice, test := range map[string]struct {
+		loop controller.Loop
+		want verdict
+	}{
+		"This is a bug in the controller": {controller.Loop{Trigger: changed, OwnWrite: true}, broken},
+		"Let only one of the two":         {controller.Loop{Trigger: changed}, blocked},
+		"Find out":                        {controller.Loop{Trigger: controller.Trigger{Type: controller.TriggerDeleted}}, blocked},
+	} {
+		last := controller.Outcome{Result: controller.ResultLoop, Reason: "hot loop", Loop: &test.loop, ConsecutiveFailures: 1}
+
+		got := diagnoseWebApp(webApp("web", ready), controller.Entry{State: controller.Delayed, Last: last})
+
+		if got.Verdict != test.want || got.Why != "hot loop" || !strings.HasPrefix(got.Do, advice) {
+			t.Errorf("got %+v, want the verdict %s, the reason of the outcome, and the advice %q", got, test.want, advice)
+		}
 	}
 }
 

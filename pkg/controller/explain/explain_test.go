@@ -387,6 +387,7 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 ✓ cache       resourceVersion 5
 ✓ queue       enqueued on the next event
 ✓ worker      TIME success in 0s
+                triggered by: manual
 ✓ status      Ready has been True for 1s
 
 → There is nothing to do.
@@ -404,8 +405,11 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 ✓ queue       requeued in 55s, or on the next event
 • worker      failing for 5s, attempts: 5
               TIME error in 0s
+                triggered by: manual
               TIME error in 0s
+                triggered by: manual
               TIME error in 0s
+                triggered by: manual
 
 → The controller retries with backoff. If the error persists, fix its cause.
 `,
