@@ -1,0 +1,327 @@
+package system
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/dynamic/dynamicinformer"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
+
+	"github.com/steadwatch/steadwatch/hack/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+)
+
+// plainController has our queue on client-go's informers, without a manager. Every WebApp and ConfigMap in the fixture's
+// namespace enqueues the key "web", also for a change of its status.
+type plainController struct {
+	*fixture
+	queue  *controller.Queue
+	client dynamic.Interface // with RecordWrites
+	caches dynamicinformer.DynamicSharedInformerFactory
+
+	reconciles, inLoop atomic.Int32
+}
+
+func (f *fixture) startPlainController(reconcile func(context.Context, *plainController) error) *plainController {
+	config := f.control.Config()
+	config.Wrap(controller.RecordWrites)
+	c := &plainController{fixture: f, client: dynamic.NewForConfigOrDie(config)}
+	c.queue = controller.NewQueue(f.ns, controller.Options{OnReconcile: func(o controller.Outcome) {
+		c.reconciles.Add(1)
+		if o.Loop != nil {
+			c.inLoop.Add(1)
+		}
+	}})
+	c.caches = dynamicinformer.NewFilteredDynamicSharedInformerFactory(c.client, 0, f.ns, nil)
+	handler := c.queue.Enqueue(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Namespace: f.ns, Name: "web"}} })
+	for _, resource := range []schema.GroupVersionResource{webapp.Resource, configMaps} {
+		_, err := c.caches.ForResource(resource).Informer().AddEventHandler(handler)
+		f.must(err)
+	}
+	c.caches.Start(f.Context().Done())
+	c.caches.WaitForCacheSync(f.Context().Done())
+
+	var running sync.WaitGroup
+	f.Cleanup(running.Wait)
+	running.Go(func() {
+		f.check("run the queue", c.queue.Run(f.Context(), func(ctx context.Context, _ cache.ObjectName) (controller.Result, error) {
+			return controller.Result{}, reconcile(ctx, c)
+		}))
+	})
+	return c
+}
+
+// cached returns a string field of a cached object, or "".
+func (c *plainController) cached(resource schema.GroupVersionResource, name string, path ...string) string {
+	o, err := c.caches.ForResource(resource).Lister().ByNamespace(c.ns).Get(name)
+	if err != nil {
+		return ""
+	}
+	value, _, _ := unstructured.NestedString(o.(*unstructured.Unstructured).Object, path...)
+	return value
+}
+
+// patchWebApp sends a merge patch with one %q for the value.
+func (c *plainController) patchWebApp(ctx context.Context, format, value string, subresources ...string) error {
+	_, err := c.client.Resource(webapp.Resource).Namespace(c.ns).
+		Patch(ctx, "web", types.MergePatchType, fmt.Appendf(nil, format, value), metav1.PatchOptions{}, subresources...)
+	return err
+}
+
+// ensureConfigMap applies the key "value" of a ConfigMap, unless the cache has that value.
+func (c *plainController) ensureConfigMap(ctx context.Context, name, value string) error {
+	if c.cached(configMaps, name, "data", "value") == value {
+		return nil
+	}
+	manifest := fmt.Appendf(nil, `{apiVersion: v1, kind: ConfigMap, metadata: {name: %s}, data: {value: %q}}`, name, value)
+	options := metav1.PatchOptions{FieldManager: "plain", Force: new(true)}
+	_, err := c.client.Resource(configMaps).Namespace(c.ns).Patch(ctx, name, types.ApplyPatchType, manifest, options)
+	return err
+}
+
+// failure returns the latest outcome of the only key if that is failing, and otherwise zero.
+func failure(queue *controller.Queue) controller.Outcome {
+	entries := queue.Entries()
+	if len(entries) == 0 || entries[0].Last.ConsecutiveFailures == 0 {
+		return controller.Outcome{}
+	}
+	return entries[0].Last
+}
+
+// onChange calls react for each object that is added or changed, as another controller would.
+func (f *fixture) onChange(resource schema.GroupVersionResource, react func()) {
+	client := dynamic.NewForConfigOrDie(f.control.Config())
+	i := dynamicinformer.NewFilteredDynamicInformer(client, resource, f.ns, 0, nil, nil).Informer()
+	_, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { react() }, UpdateFunc: func(_, _ any) { react() }})
+	f.must(err)
+	go i.RunWithContext(f.Context())
+}
+
+const (
+	annotationPatch = `{"metadata": {"annotations": {"note": %q}}}`
+	statusPatch     = `{"status": {"selector": %q}}`
+)
+
+func timestamp() string { return time.Now().Format(time.RFC3339Nano) }
+
+// loopCase is a hot loop of a plainController.
+type loopCase struct {
+	bug         func(context.Context, *plainController) error // a reconcile that loops by itself
+	otherWriter func(*fixture)                                // or else the reaction of somebody else to the ConfigMap "child"
+	want        string                                        // with NS for the namespace
+}
+
+var loopCases = map[string]loopCase{
+	"the time in an annotation": {
+		bug: func(ctx context.Context, c *plainController) error {
+			return c.patchWebApp(ctx, annotationPatch, timestamp())
+		},
+		want: "hot loop: each reconcile changes .metadata.annotations.note of WebApp NS/web, which triggers the next",
+	},
+	"the time in the status": {
+		bug: func(ctx context.Context, c *plainController) error {
+			return c.patchWebApp(ctx, statusPatch, timestamp(), "status")
+		},
+		want: "changes .status.selector of WebApp NS/web",
+	},
+	"the time in a child, and an error": {
+		bug: func(ctx context.Context, c *plainController) error {
+			return errors.Join(c.ensureConfigMap(ctx, "child", timestamp()), errors.New("the dependency is down"))
+		},
+		want: "changes .data.value of ConfigMap NS/child, which triggers the next. It also fails: the dependency is down",
+	},
+	"another value": {
+		otherWriter: func(f *fixture) {
+			patch, options := []byte(`{"data": {"value": "blue"}}`), metav1.PatchOptions{FieldManager: "other"}
+			_, _ = f.configMaps().Patch(f.Context(), "child", types.MergePatchType, patch, options) // fails as the test ends
+		},
+		want: `hot loop: field manager "other" keeps changing .data.value of ConfigMap NS/child, and each reconcile changes it back`,
+	},
+	"a deleted child": {
+		otherWriter: func(f *fixture) { _ = f.configMaps().Delete(f.Context(), "child", metav1.DeleteOptions{}) },
+		want:        "hot loop: ConfigMap NS/child keeps being deleted as soon as it is created",
+	},
+}
+
+// start starts the loop, which lasts until removeCause is called.
+func (test loopCase) start(f *fixture) (_ *plainController, removeCause func()) {
+	var isOver atomic.Bool
+	f.createApp()
+	if test.otherWriter != nil {
+		f.onChange(configMaps, func() {
+			if !isOver.Load() {
+				test.otherWriter(f)
+			}
+		})
+	}
+	return f.startPlainController(func(ctx context.Context, c *plainController) error {
+		if test.bug != nil && !isOver.Load() {
+			return test.bug(ctx, c)
+		}
+		return c.ensureConfigMap(ctx, "child", "red")
+	}), func() { isOver.Store(true) }
+}
+
+func (test loopCase) isReported(c *plainController) error {
+	return contains(failure(c.queue).Reason, strings.ReplaceAll(test.want, "NS", c.ns))
+}
+
+func (c *plainController) hasConverged() error {
+	return errors.Join(equal(c.cached(configMaps, "child", "data", "value"), "red"), equal(failure(c.queue).Reason, ""))
+}
+
+// TestLoopsInTime has the same cases, with limits of time.
+func TestLoopIsNamedAndEnds(t *testing.T) {
+	t.Parallel()
+	for name, test := range loopCases {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, removeCause := test.start(newFixture(t, sharedCluster(t)))
+			poll.Eventually(t, "the loop to be named", func() error { return test.isReported(c) })
+			removeCause()
+			poll.Eventually(t, "the loop to end", c.hasConverged)
+		})
+	}
+}
+
+func TestBusyControllerIsNoLoop(t *testing.T) {
+	t.Parallel()
+	const steps = 40
+	image := func(c *plainController) string { return c.cached(webapp.Resource, "web", "spec", "image") }
+	for name, test := range map[string]struct {
+		edits     int
+		reconcile func(context.Context, *plainController) error
+		result    func(*plainController) string
+	}{
+		"a source is copied into a target": {
+			edits:     steps,
+			reconcile: func(ctx context.Context, c *plainController) error { return c.ensureConfigMap(ctx, "target", image(c)) },
+			result:    func(c *plainController) string { return c.cached(configMaps, "target", "data", "value") },
+		},
+		"each reconcile writes the status and an annotation": {
+			edits: steps,
+			reconcile: func(ctx context.Context, c *plainController) error {
+				return errors.Join(c.patchWebApp(ctx, annotationPatch, image(c)), c.patchWebApp(ctx, statusPatch, image(c), "status"))
+			},
+			result: func(c *plainController) string { return c.cached(webapp.Resource, "web", "status", "selector") },
+		},
+		"each reconcile creates one child, and counts it in the status": {
+			reconcile: func(ctx context.Context, c *plainController) error {
+				for n := 1; n <= steps; n++ {
+					if name := fmt.Sprint("child-", n); c.cached(configMaps, name, "data", "value") == "" {
+						count := fmt.Sprint("web:", n)
+						return errors.Join(c.ensureConfigMap(ctx, name, "a"), c.patchWebApp(ctx, statusPatch, count, "status"))
+					}
+				}
+				return nil
+			},
+			result: func(c *plainController) string { return c.cached(webapp.Resource, "web", "status", "selector") },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, sharedCluster(t))
+			f.createApp()
+			c := f.startPlainController(test.reconcile)
+
+			for n := 1; n <= test.edits; n++ {
+				f.patchApp(fmt.Sprintf(`{"image": "web:%d"}`, n))
+				time.Sleep(100 * time.Millisecond)
+			}
+
+			poll.Eventually(t, "the last step", func() error { return equal(test.result(c), fmt.Sprint("web:", steps)) })
+			f.check("the reconciles that count as a loop", equal(c.inLoop.Load(), 0))
+		})
+	}
+}
+
+func TestServiceOfWebAppKeepsBeingDeleted(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	var isOver atomic.Bool
+	f.onChange(corev1.SchemeGroupVersion.WithResource("services"), func() {
+		if !isOver.Load() {
+			_ = f.services().Delete(f.Context(), "web", metav1.DeleteOptions{}) // it may be gone already
+		}
+	})
+	p := f.runBinary(f.control.KubeconfigFile(), "-v=4")
+	f.createApp()
+	explanation, metrics := "http://"+p.debug+"/debug/explain?kind=webapp&key="+f.ns+"/web", "http://"+p.metrics+"/metrics"
+
+	loop, trigger := "hot loop: Service "+f.ns+"/web keeps being deleted", "Service "+f.ns+"/web deleted"
+	f.waitForResponse(explanation, "blocked: "+loop, trigger, "→ Find out in the API server's audit log who deletes it")
+	f.waitForResponse(metrics, `steadwatch_failing_objects{controller="webapp"} 1`, `controller="webapp",result="loop"`)
+	poll.Eventually(t, "the log", func() error { return contains(p.logged(), loop, trigger, `result="loop"`) })
+
+	isOver.Store(true)
+	f.waitForResponse(metrics, `steadwatch_failing_objects{controller="webapp"} 0`)
+	_, err := f.services().Get(t.Context(), "web", metav1.GetOptions{})
+	f.check("get the Service", err)
+}
+
+func TestLoopShowsNoDataOfASecret(t *testing.T) {
+	t.Parallel()
+	const password = "s3cr3t-pw" // 9 bytes, so that its base64 does not depend on what follows
+	f := newFixture(t, sharedCluster(t))
+	o := f.managerOptions()
+	o.DebugAddress, o.DisableLeaderElection, o.DisableCanary = freeAddress(t), true, true
+	m, err := manager.New(o)
+	f.must(err)
+	secrets := kubernetes.NewForConfigOrDie(m.Config).CoreV1().Secrets(f.ns)
+	rotate := func(ctx context.Context, _ cache.ObjectName) (controller.Result, error) {
+		// kubectl apply also copies the data into an annotation.
+		manifest := fmt.Appendf(nil, `{apiVersion: v1, kind: Secret,
+  metadata: {name: web, annotations: {copy: %[1]q}}, stringData: {password: %[1]q}}`, password+timestamp())
+		_, err := secrets.Patch(ctx, "web", types.ApplyPatchType, manifest, metav1.PatchOptions{FieldManager: "rotator"})
+		return controller.Result{}, err
+	}
+	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		primary := shared.Namespaced[*corev1.Secret](scope, secretResource, informer.Options{})
+		primary.AddEventHandler(queue.EnqueueSelf())
+		return primary, rotate
+	}
+	f.must(m.Add(t.Context(), "rotator", controller.Options{}, setUp))
+	logger := ktesting.NewLogger(ktesting.NopTL{}, ktesting.NewConfig(ktesting.Verbosity(4), ktesting.BufferLogs(true)))
+	result := make(chan error, 1)
+	go func() { result <- m.Run(klog.NewContext(t.Context(), logger)) }()
+	t.Cleanup(func() { f.check("the result of Run", <-result) })
+
+	_, err = rotate(t.Context(), cache.ObjectName{})
+	f.must(err)
+
+	const fields = ".metadata.annotations.copy, .data.password"
+	debug := "http://" + o.DebugAddress + "/debug/"
+	for source, text := range map[string]string{
+		"explain":      f.waitForResponse(debug+"explain?key="+f.ns+"/web", "broken: hot loop", "changed in "+fields),
+		"its JSON":     f.waitForResponse(debug+"explain?format=json&key="+f.ns+"/web", `"Verdict"`, fields),
+		"the page":     f.waitForResponse(debug+"pipeline", fields),
+		"the queue":    f.waitForResponse(debug+"queue", fields),
+		"the log at 4": logger.GetSink().(ktesting.Underlier).GetBuffer().String(),
+	} {
+		f.check(source, contains(text, fields))
+		encoded := base64.StdEncoding.EncodeToString([]byte(password))
+		if strings.Contains(text, password) || strings.Contains(text, encoded) {
+			t.Errorf("%s has the password, want only the path of its field:\n%s", source, text)
+		}
+	}
+}
