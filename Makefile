@@ -15,7 +15,7 @@ build: ## compile bin/controller and bin/kubectl-steadwatch
 	go build -o bin/ ./cmd/...
 
 .PHONY: demo
-demo: ## a rollout and three faults, beside client-go, on a local control plane; Ctrl-C or ARGS=-once cleans up
+demo: ## a rollout and four faults, beside client-go, on a local control plane; Ctrl-C or ARGS=-once cleans up
 	hack/goenv.sh go build -ldflags=-w -o bin/ ./cmd/controller ./hack/demo && bin/demo $(ARGS)
 
 .PHONY: lab

@@ -66,7 +66,7 @@ func (d *demo) play(ctx context.Context) error {
 	}
 	d.step("Fault 3: an outage fails every reconcile of one object. Time is simulated: this adds up the delays of the two rate limiters.")
 	compareOutages(d.narrator)
-	return nil
+	return d.loop(ctx)
 }
 
 func (d *demo) rollOut(ctx context.Context) error {

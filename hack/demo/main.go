@@ -1,10 +1,10 @@
 // Command demo runs the controller on a control plane of its own. It rolls out a WebApp, and then compares Steadwatch with
-// client-go under three faults. It runs until Ctrl-C, or with -once until the last step, and leaves nothing behind:
+// client-go under four faults. It runs until Ctrl-C, or with -once until the last step, and leaves nothing behind:
 //
 //	make demo ARGS=-once
 //
 // An undecodable object and a silent watch are injected into the running controller (acts.go). An outage would take too
-// long, so its time is simulated (outage.go).
+// long, so its time is simulated (outage.go). The controller has no hot loop, so the demo brings a reconcile that has one (loop.go).
 package main
 
 import (

@@ -5,7 +5,7 @@
 // It makes one change and shows byhand's output, and then does the same under four faults. After each part it asks the API
 // server whether byhand has done its job, and it stops at the first part that fails. docs/pipeline.md has an exercise for each.
 //
-// parts.go has the five parts, lab.go the helpers that they share, and process.go runs byhand and reads its output.
+// parts.go has the six parts, lab.go the helpers that they share, and process.go runs byhand and reads its output.
 //
 // The lab follows byhand by its output, so it gives up on a version that no longer prints the lines that parts.go names.
 package main

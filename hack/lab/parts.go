@@ -7,6 +7,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/steadwatch/steadwatch/hack/faultproxy"
 )
@@ -18,6 +19,7 @@ const (
 	enqueues       = "enqueues"
 	reconcileReads = "reads spec.replicas"
 	createsPod     = "creates a Pod"
+	requeues       = "requeues"
 	nothingToWrite = "has nothing to write"
 )
 
@@ -37,6 +39,7 @@ func (l *lab) parts() []part {
 		{"a write fails", l.failedWrite},
 		{"the watch misses a deletion", l.missedDeletion},
 		{"the watch lags", l.laggingWatch},
+		{"a write keeps failing", l.lastingFailure},
 	}
 }
 
@@ -142,5 +145,36 @@ func (l *lab) laggingWatch(ctx context.Context) error {
 	}
 	l.say("Letting the events through.")
 	release()
+	return l.expectReplicas(ctx, 2)
+}
+
+func (l *lab) lastingFailure(ctx context.Context) error {
+	if err := l.startQuietly(ctx); err != nil {
+		return err
+	}
+	l.say("Scaling web from 1 to 2. For a while, every creation of a Pod will fail.")
+	lift := l.proxy.Add(faultproxy.Rule{URL: "/pods", Method: http.MethodPost, Status: http.StatusServiceUnavailable})
+	scaled, err := l.replicaSets().Patch(ctx, web, types.MergePatchType, []byte(`{"spec": {"replicas": 2}}`), metav1.PatchOptions{})
+	if err != nil {
+		return err
+	}
+	for range 4 {
+		if err := l.await(ctx, requeues); err != nil {
+			return err
+		}
+	}
+
+	current, err := l.replicaSets().Get(ctx, web, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if current.ResourceVersion != scaled.ResourceVersion {
+		if err := errors.Join(l.await(ctx, enqueues), l.await(ctx, createsPod)); err != nil {
+			return err
+		}
+		return errors.New("byhand is in a hot loop: each attempt writes to web, and that event ends the backoff")
+	}
+	l.say("Each retry has waited twice as long as the one before. Letting the next one through.")
+	lift()
 	return l.expectReplicas(ctx, 2)
 }

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+)
+
+// The loops run for loopReports times loopReportInterval.
+const (
+	loopReports        = 3
+	loopReportInterval = 4 * time.Second
+)
+
+// stamper is a controller of one ConfigMap with the commonest bug: it writes the time into the object that it watches.
+type stamper struct {
+	kube   kubernetes.Interface
+	name   string
+	writes atomic.Int32
+}
+
+func (s *stamper) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+	s.writes.Add(1)
+	patch := fmt.Appendf(nil, `{"metadata": {"annotations": {"reconciled-at": %q}}}`, time.Now().Format(time.RFC3339Nano))
+	_, err := s.kube.CoreV1().ConfigMaps(key.Namespace).Patch(ctx, key.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+	return controller.Result{}, err
+}
+
+// watch calls a handler for the events of the ConfigMap, until ctx is canceled. The informer is client-go's on both sides.
+func (s *stamper) watch(ctx context.Context, handler cache.ResourceEventHandler) {
+	selector := fields.OneTermEqualSelector("metadata.name", s.name)
+	_, informer := cache.NewInformerWithOptions(cache.InformerOptions{
+		ListerWatcher: cache.NewListWatchFromClient(s.kube.CoreV1().RESTClient(), "configmaps", "prod", selector),
+		ObjectType:    &corev1.ConfigMap{},
+		Handler:       handler,
+	})
+	informer.RunWithContext(ctx)
+}
+
+// runOnClientGo is the worker loop of sample-controller.
+func (s *stamper) runOnClientGo(ctx context.Context) {
+	queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]())
+	context.AfterFunc(ctx, queue.ShutDown)
+	enqueue := func(any) { queue.Add(cache.NewObjectName("prod", s.name)) }
+	go s.watch(ctx, cache.ResourceEventHandlerFuncs{AddFunc: enqueue, UpdateFunc: func(_, o any) { enqueue(o) }})
+	for {
+		key, shutdown := queue.Get()
+		if shutdown {
+			return
+		}
+		if _, err := s.reconcile(ctx, key); err != nil {
+			queue.AddRateLimited(key)
+		} else {
+			queue.Forget(key)
+		}
+		queue.Done(key)
+	}
+}
+
+func (d *demo) loop(ctx context.Context) error {
+	d.step("Fault 4: a reconcile writes the time into the ConfigMap that it watches. The same function runs on both queues.")
+	unlimited, limited := d.control.Config(), d.control.Config()
+	unlimited.QPS = -1 // as under a manager
+	unlimited.Wrap(controller.RecordWrites)
+	limited.QPS, limited.Burst = 0, 0 // client-go's default
+	ours := &stamper{kube: kubernetes.NewForConfigOrDie(unlimited), name: "stamped"}
+	stock := &stamper{kube: kubernetes.NewForConfigOrDie(limited), name: "stamped-by-client-go"}
+	for _, s := range []*stamper{ours, stock} {
+		configMap := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: s.name}}
+		if _, err := d.kube.CoreV1().ConfigMaps("prod").Create(ctx, configMap, metav1.CreateOptions{}); err != nil {
+			return err
+		}
+	}
+
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	queue := controller.NewQueue("stamper", controller.Options{})
+	running.Go(func() { ours.watch(ctx, queue.EnqueueSelf()) })
+	running.Go(func() { _ = queue.Run(ctx, ours.reconcile) }) // fails only for a missing index
+	running.Go(func() { stock.runOnClientGo(ctx) })
+
+	for range loopReports {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(loopReportInterval):
+		}
+		fmt.Fprintf(d, "Steadwatch: %d writes   client-go: %d writes\n", ours.writes.Load(), stock.writes.Load())
+	}
+	fmt.Fprintln(d, "client-go goes on at its limit of 5 requests a second, and reports nothing. Steadwatch backs off, and says:")
+	return d.until(ctx, func() (string, bool) {
+		for _, e := range queue.Entries() {
+			if e.Last.Loop != nil {
+				return e.Last.Reason, true
+			}
+		}
+		return "", false
+	})
+}
