@@ -35,7 +35,7 @@ func TestLoopsInTime(t *testing.T) {
 }
 
 func (test loopCase) runInTime(t *testing.T) {
-	c, removeCause := test.start(newFixture(t, sharedCluster(t)))
+	c, removeCause := test.start(newFixture(t, sharedCluster(t)), controller.Options{})
 	firstMinute := time.After(time.Minute)
 
 	reported, err := timeUntil(10*time.Second, func() error { return test.isReported(c) })
@@ -77,7 +77,7 @@ func TestLoopsBesideTheDeploymentController(t *testing.T) {
 		f.check("whether a reconcile counts as a loop", equal(contains(metrics, `result="loop"`) == nil, false))
 	})
 
-	t.Run("the time in a Deployment's annotation is one", func(t *testing.T) {
+	t.Run("the time in a pod template is one", func(t *testing.T) {
 		f := newFixture(t, control)
 		config := control.Config()
 		config.Wrap(controller.RecordWrites)
@@ -92,7 +92,7 @@ func TestLoopsBesideTheDeploymentController(t *testing.T) {
 		go func() {
 			_ = queue.Run(t.Context(), func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 				reconciles.Add(1)
-				patch := fmt.Appendf(nil, annotationPatch, timestamp())
+				patch := fmt.Appendf(nil, `{"spec": {"template": `+annotationPatch+`}}`, timestamp())
 				_, err := kube.AppsV1().Deployments(f.ns).Patch(ctx, key.Name, types.MergePatchType, patch, metav1.PatchOptions{})
 				return controller.Result{}, err
 			})

@@ -42,16 +42,17 @@ type plainController struct {
 	reconciles, inLoop atomic.Int32
 }
 
-func (f *fixture) startPlainController(reconcile func(context.Context, *plainController) error) *plainController {
+func (f *fixture) startPlainController(o controller.Options, reconcile func(context.Context, *plainController) error) *plainController {
 	config := f.control.Config()
 	config.Wrap(controller.RecordWrites)
 	c := &plainController{fixture: f, client: dynamic.NewForConfigOrDie(config)}
-	c.queue = controller.NewQueue(f.ns, controller.Options{OnReconcile: func(o controller.Outcome) {
+	o.OnReconcile = func(outcome controller.Outcome) {
 		c.reconciles.Add(1)
-		if o.Loop != nil {
+		if outcome.Loop != nil {
 			c.inLoop.Add(1)
 		}
-	}})
+	}
+	c.queue = controller.NewQueue(f.ns, o)
 	c.caches = dynamicinformer.NewFilteredDynamicSharedInformerFactory(c.client, 0, f.ns, nil)
 	handler := c.queue.Enqueue(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Namespace: f.ns, Name: "web"}} })
 	for _, resource := range []schema.GroupVersionResource{webapp.Resource, configMaps} {
@@ -127,7 +128,7 @@ func timestamp() string { return time.Now().Format(time.RFC3339Nano) }
 // loopCase is a hot loop of a plainController.
 type loopCase struct {
 	bug         func(context.Context, *plainController) error // a reconcile that loops by itself
-	otherWriter func(*fixture)                                // or else the reaction of somebody else to the ConfigMap "child"
+	otherWriter func(*fixture)                                // reacts to each change of a ConfigMap, or of the WebApp beside a bug
 	want        string                                        // with NS for the namespace
 }
 
@@ -143,6 +144,18 @@ var loopCases = map[string]loopCase{
 			return c.patchWebApp(ctx, statusPatch, timestamp(), "status")
 		},
 		want: "changes .status.selector of WebApp NS/web",
+	},
+	"the time in a spec, which another controller observes": {
+		bug: func(ctx context.Context, c *plainController) error {
+			return c.patchWebApp(ctx, `{"spec": {"image": %q}}`, timestamp())
+		},
+		otherWriter: func(f *fixture) {
+			if app, err := f.apps.Get(f.Context(), "web", metav1.GetOptions{}); err == nil {
+				patch := fmt.Appendf(nil, `{"status": {"observedGeneration": %d}}`, app.Generation)
+				_, _ = f.apps.Patch(f.Context(), "web", types.MergePatchType, patch, metav1.PatchOptions{}, "status")
+			}
+		},
+		want: "changes .spec.image of WebApp NS/web",
 	},
 	"the time in a child, and an error": {
 		bug: func(ctx context.Context, c *plainController) error {
@@ -164,17 +177,21 @@ var loopCases = map[string]loopCase{
 }
 
 // start starts the loop, which lasts until removeCause is called.
-func (test loopCase) start(f *fixture) (_ *plainController, removeCause func()) {
+func (test loopCase) start(f *fixture, o controller.Options) (_ *plainController, removeCause func()) {
 	var isOver atomic.Bool
 	f.createApp()
 	if test.otherWriter != nil {
-		f.onChange(configMaps, func() {
+		watched := configMaps
+		if test.bug != nil {
+			watched = webapp.Resource
+		}
+		f.onChange(watched, func() {
 			if !isOver.Load() {
 				test.otherWriter(f)
 			}
 		})
 	}
-	return f.startPlainController(func(ctx context.Context, c *plainController) error {
+	return f.startPlainController(o, func(ctx context.Context, c *plainController) error {
 		if test.bug != nil && !isOver.Load() {
 			return test.bug(ctx, c)
 		}
@@ -196,7 +213,8 @@ func TestLoopIsNamedAndEnds(t *testing.T) {
 	for name, test := range loopCases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, removeCause := test.start(newFixture(t, sharedCluster(t)))
+			shortBackoff := controller.NewCappedRateLimiter[cache.ObjectName](controller.DefaultBaseDelay, time.Second)
+			c, removeCause := test.start(newFixture(t, sharedCluster(t)), controller.Options{RateLimiter: shortBackoff})
 			poll.Eventually(t, "the loop to be named", func() error { return test.isReported(c) })
 			removeCause()
 			poll.Eventually(t, "the loop to end", c.hasConverged)
@@ -242,7 +260,7 @@ func TestBusyControllerIsNoLoop(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, sharedCluster(t))
 			f.createApp()
-			c := f.startPlainController(test.reconcile)
+			c := f.startPlainController(controller.Options{}, test.reconcile)
 
 			for n := 1; n <= test.edits; n++ {
 				f.patchApp(fmt.Sprintf(`{"image": "web:%d"}`, n))

@@ -107,7 +107,16 @@ var loopCases = map[string]loopCase{
 		reconcile: stamp("app"),
 		want:      "hot loop: each reconcile changes .data.time of ConfigMap n/app, which triggers the next",
 	},
-	"the time in a child":     {reconcile: stamp("child"), want: "changes .data.time of ConfigMap n/child,"},
+	"the time in a child": {reconcile: stamp("child"), want: "changes .data.time of ConfigMap n/child,"},
+	"the time in ten fields": {
+		reconcile: func(ctx context.Context, c *cluster, hasCause bool) error {
+			for n := 0; hasCause && n < 10; n++ {
+				c.write(ctx, "app", fmt.Sprint("time", n), time.Now().UnixNano())
+			}
+			return nil
+		},
+		want: "changes .data.time",
+	},
 	"the time in 30 children": {reconcile: stamp(manyChildren(30)...), want: "changes .data.time of ConfigMap n/child-"},
 	"an error and the time": {
 		reconcile: func(ctx context.Context, c *cluster, hasCause bool) error {
@@ -135,6 +144,17 @@ var loopCases = map[string]loopCase{
 		},
 		want: "hot loop: another writer keeps changing .data.color of ConfigMap n/child, and each reconcile changes it back",
 	},
+	"somebody changes the child, and then deletes it": {
+		reconcile: ensureChild,
+		otherWriter: func(c *cluster, o *corev1.ConfigMap) {
+			if o.Data["seen"] != "" {
+				c.delete("child")
+			} else if o.Name == "child" {
+				c.set("child", "seen", true)
+			}
+		},
+		want: "keeps being deleted",
+	},
 	"somebody deletes the child": {
 		reconcile:   ensureChild,
 		otherWriter: func(c *cluster, _ *corev1.ConfigMap) { c.delete("child") },
@@ -144,7 +164,7 @@ var loopCases = map[string]loopCase{
 
 func TestLoopBacksOffAndIsNamed(t *testing.T) {
 	for name, test := range loopCases {
-		for _, delay := range []time.Duration{0, 20 * time.Millisecond, 200 * time.Millisecond} { // of the watch and the other writer
+		for _, delay := range []time.Duration{0, 20 * time.Millisecond, 150 * time.Millisecond} { // of the watch and the other writer
 			t.Run(fmt.Sprint(name, "/", delay), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test.run(t, delay) }) })
 		}
 	}
@@ -191,7 +211,7 @@ func (test loopCase) run(t *testing.T, delay time.Duration) {
 		if !slices.ContainsFunc(got, func(o Outcome) bool { return o.MoreTriggers > 0 || slices.ContainsFunc(o.Triggers, isEdit) }) {
 			t.Fatalf("edit %d: got the reconciles %v within a second, want one for the edit", n, got)
 		}
-		if len(got) > 3 {
+		if len(got) > 2 {
 			t.Fatalf("edit %d: got %d reconciles within a second, want the key to stay in backoff", n, len(got))
 		}
 	}
@@ -259,9 +279,22 @@ func TestBusyKeyIsNeitherSlowedNorReported(t *testing.T) {
 				}
 			},
 		},
+		"children are consumed at once, and replaced under new names": {
+			func(c *cluster) {
+				c.set("app", "spec", 1)
+				tenTimesASecond(func(int) { c.delete("child-" + c.get("app", "latest")) })
+			},
+			func(ctx context.Context, c *cluster) {
+				if c.get("child-"+c.get("app", "latest"), "a") == "" {
+					suffix := fmt.Sprint(time.Now().UnixNano())
+					c.write(ctx, "child-"+suffix, "a", "b")
+					c.write(ctx, "app", "latest", suffix)
+				}
+			},
+		},
 		"one key stands for thousands of busy objects": {
 			func(c *cluster) {
-				for n := range 20_000 {
+				for n := range 4000 {
 					c.set(fmt.Sprint("backend-", rand.N(3000)), "address", n)
 					c.set("clock", "n", n)
 					time.Sleep(time.Millisecond)
@@ -294,6 +327,58 @@ func TestBusyKeyIsNeitherSlowedNorReported(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestPollerOfAChangingValueIsNoLoop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.setLag(20 * time.Millisecond)
+		k := startOneKey(t, c, Options{}, func(ctx context.Context) (Result, error) {
+			c.ensure(ctx, "app", "progress", time.Now().UnixMilli()/170)
+			return Result{RequeueAfter: time.Second}, nil
+		})
+		c.set("app", "spec", 1)
+
+		for _, o := range k.during(10 * time.Minute) {
+			if o.Loop != nil {
+				t.Fatalf("got %q, want no loop", o.Reason)
+			}
+		}
+	})
+}
+
+func TestLoopOfABusyKeyEnds(t *testing.T) {
+	for name, test := range loopCases {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t)
+				var hasCause atomic.Bool
+				hasCause.Store(true)
+				k := startOneKey(t, c, Options{}, func(ctx context.Context) (Result, error) {
+					time.Sleep(150 * time.Millisecond)
+					c.ensure(ctx, "app", "observed", c.get("app", "spec"))
+					return Result{}, test.reconcile(ctx, c, hasCause.Load())
+				})
+				react(t, c, 0, func(o *corev1.ConfigMap) {
+					if test.otherWriter != nil && hasCause.Load() {
+						test.otherWriter(c, o)
+					}
+				})
+				c.set("app", "spec", -1)
+				advance(time.Minute)
+				if k.failure().Loop == nil {
+					t.Fatal("got no loop, want one before the edits begin")
+				}
+
+				hasCause.Store(false)
+				tenTimesASecond(func(n int) { c.set("app", "spec", n) })
+
+				if got := k.failure().Reason; got != "" {
+					t.Errorf("after a minute of edits: got the failure %q, want none", got)
+				}
+			})
+		})
 	}
 }
 

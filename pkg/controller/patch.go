@@ -7,8 +7,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
-// patchedPaths returns the fields that a patch of any type sets or removes, in the form of Trigger.Fields. A path ends at a list,
-// because a patch does not have the indexes of the object. The result is nil if the patch cannot be parsed.
+// patchedPaths returns the fields that a patch of any type sets or removes, in the form of Trigger.Fields. They tell the event of
+// a patch from an edit that has preceded a patch without effect: both have the resourceVersion of the response.
+//
+// A path ends at a list, because a patch does not have the indexes of the object. The result is nil if the patch cannot be parsed.
 func patchedPaths(patch []byte) []string {
 	var content any
 	if json.Unmarshal(patch, &content) != nil && yaml.Unmarshal(patch, &content) != nil {

@@ -48,11 +48,11 @@ type triggerList struct {
 
 func (i *item) addTrigger(trigger *Trigger) {
 	limit := maxOutcomeTriggers
-	if !i.detector.wroteAt.IsZero() {
-		limit = maxLoopSize
+	if i.detector.isActive() { // which needs all, to know that none is unrelated
+		limit = maxTrackedPerKey
 	}
 	switch {
-	case trigger.Kind == "" && slices.Contains(i.pending.kept, trigger): // such as the initial list, for each of many objects
+	case !trigger.isEvent() && slices.Contains(i.pending.kept, trigger): // such as the initial list, for each of many objects
 	case len(i.pending.kept) < limit:
 		i.pending.kept = append(i.pending.kept, trigger)
 	default:
@@ -166,7 +166,7 @@ func (t *tracker) Pop() cache.ObjectName {
 	now := time.Now()
 	i := t.order.pop(now)
 	i.waited = now.Sub(i.Since)
-	if !i.detector.isAlert(i.Since) {
+	if i.detector.hasExpired(i.Since) {
 		i.detector = loopDetector{}
 	}
 	// If an event has enqueued the key before it was due, client-go will still add it at that time, so Due stays.
@@ -174,12 +174,12 @@ func (t *tracker) Pop() cache.ObjectName {
 	if isDue {
 		i.Due = time.Time{}
 	}
-	switch {
-	case !isDue && len(i.pending.kept) > 0:
-	case i.Last.ConsecutiveFailures > 0:
-		i.addTrigger(retryTrigger)
-	default:
-		i.addTrigger(requeueTrigger)
+	if isDue || len(i.pending.kept) == 0 { // client-go adds a delayed key by itself, without a trigger
+		trigger := requeueTrigger
+		if i.Last.ConsecutiveFailures > 0 {
+			trigger = retryTrigger
+		}
+		i.addTrigger(trigger)
 	}
 	i.current, i.pending, i.hasHeldTriggers = i.pending, triggerList{}, false
 	i.enter(Processing, now)
@@ -188,12 +188,12 @@ func (t *tracker) Pop() cache.ObjectName {
 
 // mayLoop reports whether the detector of a key that is being processed needs to know what it writes.
 func (t *tracker) mayLoop(key cache.ObjectName) (mayLoop bool) {
-	t.update(key, func(i *item, _ time.Time) { mayLoop = !i.detector.wroteAt.IsZero() })
+	t.update(key, func(i *item, _ time.Time) { mayLoop = i.detector.isActive() })
 	return mayLoop
 }
 
 // record keeps the outcome of a reconcile. It returns it with the fields filled in that only the tracker knows.
-func (t *tracker) record(o Outcome, hasWritten bool, objects []write) Outcome {
+func (t *tracker) record(o Outcome, hasWritten bool, writes []write) Outcome {
 	t.update(o.Key, func(i *item, now time.Time) {
 		o.Priority, o.QueueDuration = i.Priority, i.waited
 		for _, trigger := range i.current.kept[:min(len(i.current.kept), maxOutcomeTriggers)] {
@@ -202,11 +202,12 @@ func (t *tracker) record(o Outcome, hasWritten bool, objects []write) Outcome {
 		o.MoreTriggers = len(i.current.kept) - len(o.Triggers) + i.current.omitted
 
 		i.detector.observe(reconcileRecord{
-			triggers:       i.current.kept,
-			lacksTriggers:  i.current.omitted > 0,
-			laterTriggers:  i.pending.kept,
-			hasWritten:     hasWritten,
-			writtenObjects: objects,
+			triggers:           i.current.kept,
+			hasOmittedTriggers: i.current.omitted > 0,
+			laterTriggers:      i.pending.kept,
+			hasFailed:          o.failed(),
+			hasWritten:         hasWritten,
+			writes:             writes,
 		}, now)
 		if loop := i.detector.loop(); loop != nil {
 			o = o.inLoop(*loop)
@@ -266,7 +267,7 @@ func (t *tracker) done(key cache.ObjectName) (needsAdd bool) {
 	} else {
 		i.enter(Delayed, now)
 	}
-	if i.isAtRest() && !i.detector.isAlert(now) {
+	if i.isAtRest() && i.detector.hasExpired(now) {
 		delete(t.items, key)
 	}
 	return i.hasHeldTriggers && i.releaseTriggers(now)

@@ -50,7 +50,6 @@ type Trigger struct {
 	time             time.Time
 	uid              types.UID
 	resourceVersion  string
-	isTerminating    bool
 	raisesGeneration bool
 }
 
@@ -84,7 +83,7 @@ func newEventTrigger(before, after metav1.Object, priority Priority) *Trigger {
 	}
 	t.Kind, t.Object = printable(kindOf(o)), cache.NewObjectName(printable(o.GetNamespace()), printable(o.GetName()))
 	t.Manager = printable(t.Manager)
-	t.uid, t.resourceVersion, t.isTerminating = o.GetUID(), o.GetResourceVersion(), o.GetDeletionTimestamp() != nil
+	t.uid, t.resourceVersion = o.GetUID(), o.GetResourceVersion()
 	return t
 }
 
@@ -98,7 +97,7 @@ func kindOf(o metav1.Object) string {
 
 // String returns a line such as `ConfigMap prod/web changed in .data.level by "kubectl-edit"`, or only the Type.
 func (t Trigger) String() string {
-	if t.Kind == "" {
+	if !t.isEvent() {
 		return string(t.Type)
 	}
 	text := fmt.Sprintf("%s %s", t.describeObject(), t.Type)
@@ -110,6 +109,8 @@ func (t Trigger) String() string {
 	}
 	return text
 }
+
+func (t Trigger) isEvent() bool { return t.Kind != "" }
 
 func (t Trigger) describeObject() string { return t.Kind + " " + t.Object.String() }
 

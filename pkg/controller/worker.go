@@ -88,17 +88,16 @@ func (q *Queue) ProcessNextItem(ctx context.Context, reconcile ReconcileFunc) bo
 // process reconciles a key, reports the outcome, and requeues the key if necessary.
 func (q *Queue) process(ctx context.Context, key cache.ObjectName, reconcile ReconcileFunc) {
 	start := time.Now()
-	writes := &writeLog{namespace: key.Namespace, readsResponses: q.tracker.mayLoop(key)}
-	o, requeueAfter := q.call(context.WithValue(ctx, writeLogKey{}, writes), key, reconcile)
+	log := &writeLog{namespace: key.Namespace, readsResponses: q.tracker.mayLoop(key)}
+	o, requeueAfter := q.call(context.WithValue(ctx, writeLogKey{}, log), key, reconcile)
 	o.Key, o.StartTime, o.Duration = key, start, time.Since(start)
 	if o.failed() {
 		o.Reason = fmt.Sprintf("%.*s", maxErrorLength, o.Reason)
 	}
 
-	var hasWritten bool
-	var objects []write
-	o.Writes, hasWritten, objects = writes.contents()
-	o = q.tracker.record(o, hasWritten && !q.Options.DisableLoopDetection, objects)
+	lines, hasWritten, writes := log.contents()
+	o.Writes = lines
+	o = q.tracker.record(o, hasWritten && !q.Options.DisableLoopDetection, writes) // only a write activates the detection
 	logOutcome(klog.FromContext(ctx), o)
 	if q.Options.OnReconcile != nil {
 		q.Options.OnReconcile(o)
@@ -140,7 +139,7 @@ func (q *Queue) requeue(o Outcome, requeueAfter time.Duration) {
 		q.AddAfter(o.Key, requeueAfter)
 	case o.Result == ResultLoop && requeueAfter > 0:
 		q.AddAfter(o.Key, min(q.Options.RateLimiter.When(o.Key), requeueAfter))
-	default:
+	default: // a failure, or a negative RequeueAfter
 		q.AddAfter(o.Key, max(q.Options.RateLimiter.When(o.Key), o.RetryAfter))
 	}
 

@@ -21,23 +21,24 @@ const maxRecordedWrites = 20
 // writeLog collects the writes of one reconcile. The reconcile's context carries it to each request.
 type writeLog struct {
 	namespace      string // of the reconciled object; only other namespaces are named
-	readsResponses bool   // to fill objects
+	readsResponses bool   // to fill writes
 
 	mu         sync.Mutex
 	lines      []string // for Outcome.Writes
 	hasWritten bool
-	objects    []write
+	writes     []write
 }
 
 type writeLogKey struct{}
 
 // write is a successful create, update or patch.
 type write struct {
-	uid        types.UID
-	version    string // the resourceVersion
-	isCreation bool
-	sentAt     time.Time
-	paths      []string // the fields of a patch; nil if any field may have changed
+	uid             types.UID
+	name            string
+	resourceVersion string
+	isCreation      bool
+	sentAt          time.Time
+	paths           []string // the fields of a patch; nil if any field may have changed
 }
 
 func (l *writeLog) addLine(line string, hasSucceeded bool) {
@@ -49,19 +50,19 @@ func (l *writeLog) addLine(line string, hasSucceeded bool) {
 	}
 }
 
-func (l *writeLog) addObject(w write) {
+func (l *writeLog) addWrite(w write) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.objects) < maxLoopSize {
-		l.objects = append(l.objects, w)
+	if len(l.writes) < maxTrackedPerKey {
+		l.writes = append(l.writes, w)
 	}
 }
 
 // contents returns copies, because a goroutine of the reconcile may still write.
-func (l *writeLog) contents() (lines []string, hasWritten bool, objects []write) {
+func (l *writeLog) contents() (lines []string, hasWritten bool, writes []write) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.lines), l.hasWritten, slices.Clone(l.objects)
+	return slices.Clone(l.lines), l.hasWritten, slices.Clone(l.writes)
 }
 
 // RecordWrites is for rest.Config.Wrap, and the manager applies it. From the requests that use a reconcile's context it fills in
@@ -95,7 +96,7 @@ func (t recordingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	response.Body = io.NopCloser(bytes.NewReader(body))
 	if w, isKnown := describeWrite(r, response.StatusCode, decodeMetadata(response.Header, body)); isKnown {
 		w.sentAt = sentAt
-		log.addObject(w)
+		log.addWrite(w)
 	}
 	return response, nil
 }
@@ -108,12 +109,12 @@ func hasObject(response *http.Response) bool {
 
 // describeWrite returns false if the response has no object, as after an eviction, and for an update that has changed nothing.
 func describeWrite(r *http.Request, statusCode int, written metav1.ObjectMeta) (_ write, isKnown bool) {
-	w := write{uid: written.UID, version: written.ResourceVersion, isCreation: statusCode == http.StatusCreated}
+	w := write{uid: written.UID, name: written.Name, resourceVersion: written.ResourceVersion, isCreation: statusCode == http.StatusCreated}
 	switch {
 	case w.uid == "":
 		return write{}, false
 	case r.Method == http.MethodPut:
-		return w, decodeMetadata(r.Header, requestBody(r)).ResourceVersion != w.version
+		return w, decodeMetadata(r.Header, requestBody(r)).ResourceVersion != w.resourceVersion
 	case r.Method == http.MethodPatch:
 		w.paths = patchedPaths(requestBody(r))
 	}
