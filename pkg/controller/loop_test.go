@@ -498,13 +498,13 @@ func TestKeysAtRestAreForgotten(t *testing.T) {
 			return Result{}, nil
 		})
 
-		for _, name := range manyChildren(3 * HistorySize) {
+		for _, name := range manyChildren(100) {
 			q.Add(key("n", name))
+			advance(time.Second)
 		}
-		advance(time.Minute)
 
-		if kept, shown := len(q.tracker.items), len(q.Entries()); kept > HistorySize || shown > 0 {
-			t.Errorf("got %d keys in the tracker and %d entries, want at most %d and none", kept, shown, HistorySize)
+		if kept, shown := len(q.tracker.items), len(q.Entries()); kept > 4 || shown > 0 {
+			t.Errorf("got %d keys in the tracker and %d entries, want only the keys of the last seconds, and no entry", kept, shown)
 		}
 	})
 }

@@ -25,6 +25,12 @@ type tracker struct {
 	items   map[cache.ObjectName]*item
 	order   *fairQueue
 	history []Outcome
+	resting []restingKey // oldest first
+}
+
+type restingKey struct {
+	key   cache.ObjectName
+	since time.Time
 }
 
 // item is all that is known about one key.
@@ -217,21 +223,12 @@ func (t *tracker) record(o Outcome, hasWritten bool, writes []write) Outcome {
 			o.FailingSince = cmp.Or(i.Last.FailingSince, o.StartTime)
 		}
 		i.Last = o
-		t.addToHistory(o)
+		if len(t.history) == HistorySize {
+			t.history[0], t.history = Outcome{}, t.history[1:]
+		}
+		t.history = append(t.history, o)
 	})
 	return o
-}
-
-// addToHistory also forgets a key at rest when its latest outcome leaves the history. That bounds their number without a timer.
-func (t *tracker) addToHistory(o Outcome) {
-	if len(t.history) == HistorySize {
-		oldest := t.history[0]
-		if i := t.items[oldest.Key]; i != nil && i.isAtRest() && i.Last.StartTime.Equal(oldest.StartTime) {
-			delete(t.items, oldest.Key)
-		}
-		t.history[0], t.history = Outcome{}, t.history[1:]
-	}
-	t.history = append(t.history, o)
 }
 
 // hasOtherWriterLeft reports whether a key waits in the backoff of a loop that is over.
@@ -267,10 +264,25 @@ func (t *tracker) done(key cache.ObjectName) (needsAdd bool) {
 	} else {
 		i.enter(Delayed, now)
 	}
-	if i.isAtRest() && i.detector.hasExpired(now) {
-		delete(t.items, key)
+	if i.isAtRest() {
+		t.rest(i, now)
 	}
 	return i.hasHeldTriggers && i.releaseTriggers(now)
+}
+
+// rest forgets a key, or keeps it while the event of its latest write may still come. It also forgets those that it has kept
+// for long enough, which bounds their number without a timer.
+func (t *tracker) rest(i *item, now time.Time) {
+	if i.detector.hasExpired(now) {
+		delete(t.items, i.Key)
+	} else {
+		t.resting = append(t.resting, restingKey{i.Key, now})
+	}
+	for ; len(t.resting) > 0 && now.Sub(t.resting[0].since) >= reactionTime; t.resting = t.resting[1:] {
+		if old := t.items[t.resting[0].key]; old != nil && old.isAtRest() && old.detector.hasExpired(now) {
+			delete(t.items, old.Key)
+		}
+	}
 }
 
 // releaseTriggers reports whether one of the triggers that have arrived during a reconcile needs another at once.
