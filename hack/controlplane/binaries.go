@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // ErrNoBinaries means that programs of the control plane are missing, and that
@@ -19,37 +23,60 @@ var ErrNoBinaries = errors.New("the control plane has not been built")
 var (
 	minimalPrograms = []string{"etcd", "kube-apiserver"}
 	fullPrograms    = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kwok"}
+	servers         = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
 )
 
-// findBinaries returns the path of each program. If build is set, it downloads
-// or compiles the missing ones into the cache.
-func findBinaries(ctx context.Context, names []string, build bool, out io.Writer) (map[string]string, error) {
-	r, releaseErr := pinnedRelease() // the error matters only if KUBEBUILDER_ASSETS lacks a program
-	found := map[string]string{}
-	var missing []string
-	for _, name := range names {
-		if path := find(name, os.Getenv("KUBEBUILDER_ASSETS"), r.cache); path != "" {
-			found[name] = path
-		} else {
-			missing = append(missing, name)
-		}
+// The variable that forces one version of Kubernetes, and its values.
+const (
+	versionVariable = "STEADWATCH_K8S"
+	forcePinned     = "pinned"
+	forceConda      = "conda-forge"
+)
+
+// sources are the places that programs come from. The package's comment has their order.
+type sources struct {
+	assets string // the folder that KUBEBUILDER_ASSETS names
+	forced string // the value of versionVariable
+	pinned release
+	conda  condaForge
+}
+
+func sourcesFromEnvironment() (sources, error) {
+	s := sources{assets: os.Getenv("KUBEBUILDER_ASSETS"), forced: os.Getenv(versionVariable)}
+	if !slices.Contains([]string{"", forcePinned, forceConda}, s.forced) {
+		return s, fmt.Errorf("%s=%s: want %s or %s, or leave it unset", versionVariable, s.forced, forcePinned, forceConda)
 	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return s, err
+	}
+	cache = filepath.Join(cache, "steadwatch", "controlplane")
+	s.conda = condaForge{
+		manager: findPackageManager(), goos: runtime.GOOS, cache: filepath.Join(cache, "conda-forge"), timeout: condaTimeout,
+	}
+	s.pinned, err = pinnedRelease(cache)
+	return s, err
+}
+
+// find returns the path of a program that is there already, or "".
+func (s sources) find(name string) string {
+	lacksServer := func(server string) bool { return find(server, s.pinned.cache) == "" }
 	switch {
-	case len(missing) == 0:
-		return found, nil
-	case releaseErr != nil:
-		return nil, releaseErr
-	case !build:
-		return nil, fmt.Errorf("%w: no %s in %s: run \"go run %s build %s\"", ErrNoBinaries, strings.Join(missing, ", "), r.cache,
-			"github.com/steadwatch/steadwatch/hack/controlplane/cmd/controlplane", strings.Join(missing, " "))
+	case name == "helm":
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+		return find(name, s.conda.folder(name))
+	case condaPackages[name] == "":
+		return find(name, s.assets, s.pinned.cache)
+	case s.forced == forcePinned:
+		return find(name, s.pinned.cache)
+	case s.forced == forceConda:
+		return find(name, s.conda.folder(name))
+	case slices.ContainsFunc(servers, lacksServer): // the servers must have one version, and conda-forge's come together
+		return find(name, s.assets, s.conda.folder(name), s.pinned.cache)
 	}
-	if err := r.get(ctx, missing, out); err != nil {
-		return nil, err
-	}
-	for _, name := range missing {
-		found[name] = filepath.Join(r.cache, name)
-	}
-	return found, nil
+	return find(name, s.assets, s.pinned.cache, s.conda.folder(name))
 }
 
 // find returns the path of a program in the first folder that has it, or "".
@@ -63,12 +90,103 @@ func find(name string, folders ...string) string {
 	return ""
 }
 
-// Build downloads or compiles those of the named programs that are missing, and
-// returns the paths of all. The default is the programs that Config.Full needs.
+func (s sources) missing(names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return s.find(name) != "" })
+}
+
+// get gets the required programs in any way, and the optional ones unless they would have to be compiled.
+func (s sources) get(ctx context.Context, required, optional []string, out *log.Logger) error {
+	for _, name := range required {
+		if mainPackages[name] == "" {
+			return fmt.Errorf("there is no program %q: choose from %q", name, slices.Sorted(maps.Keys(mainPackages)))
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var fetching sync.WaitGroup
+	defer fetching.Wait()
+	defer cancel()
+	fetching.Go(func() { s.fetch(ctx, slices.Concat(required, optional), out) })
+	mayBeFetched := func(name string) bool { return condaPackages[name] != "" }
+	if err := s.pinned.compile(ctx, slices.DeleteFunc(s.missing(required...), mayBeFetched), out); err != nil {
+		return err
+	}
+	fetching.Wait()
+
+	missing := s.missing(required...)
+	if len(missing) > 0 && s.forced == forceConda {
+		return fmt.Errorf("there is no %s from conda-forge: unset %s to compile it", strings.Join(missing, ", "), versionVariable)
+	}
+	if len(missing) > 0 {
+		out.Printf("Kubernetes %s has to be compiled, once: up to 7 minutes on 2 cores", s.pinned.version)
+	}
+	return s.pinned.compile(ctx, missing, out)
+}
+
+// fetch gets what is missing from Kubernetes' download server, or else from conda-forge. It prints a line for each that fails.
+func (s sources) fetch(ctx context.Context, names []string, out *log.Logger) {
+	if s.forced != forceConda {
+		if err := s.pinned.download(ctx, s.missing(names...), out); err != nil && ctx.Err() == nil {
+			out.Printf("cannot download Kubernetes: %v", err)
+		}
+	}
+	if s.forced != forcePinned {
+		err := s.conda.get(ctx, s.missing(names...), out)
+		isWorthALine := s.forced == forceConda || !errors.Is(err, errNoPackageManager)
+		if err != nil && isWorthALine && ctx.Err() == nil {
+			out.Printf("cannot use conda-forge: %v", err)
+		}
+	}
+}
+
+// findBinaries returns the path of each program. If build is set, it gets the missing ones.
+func findBinaries(ctx context.Context, names []string, build bool, out io.Writer) (map[string]string, error) {
+	s, err := sourcesFromEnvironment()
+	switch missing := s.missing(names...); {
+	case len(missing) == 0 && s.forced == "": // KUBEBUILDER_ASSETS may have them all, and then needs neither a cache nor the source
+	case err != nil:
+		return nil, err
+	case len(missing) == 0:
+	case !build:
+		return nil, fmt.Errorf("%w: run \"go run %s build %s\"", ErrNoBinaries,
+			"github.com/steadwatch/steadwatch/hack/controlplane/cmd/controlplane", strings.Join(missing, " "))
+	default:
+		if err := s.get(ctx, names, nil, log.New(out, "", 0)); err != nil {
+			return nil, err
+		}
+	}
+	found := map[string]string{}
+	for _, name := range names {
+		found[name] = s.find(name)
+	}
+	return found, nil
+}
+
+// Build gets those of the named programs that are missing, and returns the paths of all. The default is the programs that
+// Config.Full needs.
 func Build(ctx context.Context, out io.Writer, names ...string) (paths []string, err error) {
 	if len(names) == 0 {
 		names = fullPrograms
 	}
 	found, err := findBinaries(ctx, names, true, out)
 	return slices.Sorted(maps.Values(found)), err
+}
+
+// BuildForTests gets etcd and kube-apiserver. What only some tests need, it gets if that does not take minutes: the rest of a
+// full control plane, kubectl and Helm.
+func BuildForTests(ctx context.Context, out io.Writer) error {
+	s, err := sourcesFromEnvironment()
+	if err != nil {
+		return err
+	}
+	return s.getForTests(ctx, log.New(out, "", 0))
+}
+
+func (s sources) getForTests(ctx context.Context, out *log.Logger) error {
+	if err := s.get(ctx, minimalPrograms, slices.Concat(servers[1:], []string{"kubectl", "helm"}), out); err != nil {
+		return err
+	}
+	if len(s.missing(servers...)) > 0 {
+		return nil // kwok is of no use without them
+	}
+	return s.pinned.compile(ctx, s.missing("kwok"), out)
 }

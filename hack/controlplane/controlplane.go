@@ -30,11 +30,11 @@ type Config struct {
 	// Detach lets the control plane outlive this process, until Down(Dir).
 	Detach bool
 
-	// Build downloads or compiles the programs that are missing. Without it
-	// Start returns ErrNoBinaries.
+	// Build downloads, installs or compiles the programs that are missing. Without
+	// it Start returns ErrNoBinaries.
 	Build bool
 
-	// Out gets a line for each step of Build. It may be nil.
+	// Out gets a line for each step of Build, and one every 15 seconds. It may be nil.
 	Out io.Writer
 }
 

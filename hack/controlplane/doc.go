@@ -21,10 +21,17 @@
 //
 // # Programs
 //
-// The programs are looked for in the folder that KUBEBUILDER_ASSETS names and in
-// a cache. "controlplane build", or Config.Build, gets what is missing: official
-// programs from dl.k8s.io, or the server that STEADWATCH_K8S_MIRROR names, and the
-// others from their source, by the versions in binaries/pinned.mod.
+// Each program comes from the first of these sources that has it. "controlplane build", or Config.Build, allows the last three,
+// and keeps what they deliver in the cache.
+//
+//  1. The folder that KUBEBUILDER_ASSETS names.
+//  2. The cache, which is steadwatch/controlplane in the user's cache folder.
+//  3. Kubernetes' download server, or the mirror that STEADWATCH_K8S_MIRROR names, in the version of binaries/pinned.mod.
+//  4. conda-forge, if micromamba, mamba or conda is installed. Its Kubernetes is older: see conda.go.
+//  5. Its source, in the version of binaries/pinned.mod. etcd and kwok have no other.
+//
+// STEADWATCH_K8S=pinned restricts Kubernetes' own programs to the version of 3 and 5, and STEADWATCH_K8S=conda-forge to that of 4.
+// Either takes precedence over KUBEBUILDER_ASSETS.
 //
 // # Limits
 //

@@ -7,15 +7,15 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"maps"
+	"log"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -46,7 +46,7 @@ type release struct {
 
 var kubernetesVersion = regexp.MustCompile(`k8s\.io/kubernetes (v\S+)`)
 
-func pinnedRelease() (release, error) {
+func pinnedRelease(cache string) (release, error) {
 	_, source, _, _ := runtime.Caller(0)
 	module := filepath.Join(filepath.Dir(source), "binaries")
 	versions, err := os.ReadFile(filepath.Join(module, "pinned.mod"))
@@ -54,44 +54,19 @@ func pinnedRelease() (release, error) {
 		return release{}, fmt.Errorf("find the versions of the control plane: %w: run this from its source and "+
 			"without -trimpath, or set KUBEBUILDER_ASSETS to a folder with the programs", err)
 	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return release{}, err
-	}
 	version := string(kubernetesVersion.FindSubmatch(versions)[1])
 	hash := sha256.Sum256(versions) // so that another version of any module gets another cache
 	return release{
 		module:  module,
 		version: version,
 		server:  cmp.Or(os.Getenv("STEADWATCH_K8S_MIRROR"), "https://dl.k8s.io/release"),
-		cache:   filepath.Join(cache, "steadwatch", "controlplane", fmt.Sprintf("%s-%x", version, hash[:4])),
+		cache:   filepath.Join(cache, fmt.Sprintf("%s-%x", version, hash[:4])),
 		client:  http.DefaultClient,
 	}, nil
 }
 
-// get downloads the programs that Kubernetes publishes. It compiles the others, and those that it could not download.
-func (r release) get(ctx context.Context, names []string, out io.Writer) error {
-	for _, name := range names {
-		if mainPackages[name] == "" {
-			return fmt.Errorf("there is no program %q: choose from %q", name, slices.Sorted(maps.Keys(mainPackages)))
-		}
-	}
-	if err := os.MkdirAll(r.cache, 0o755); err != nil {
-		return err
-	}
-	if err := r.download(ctx, r.missing(names), out); err != nil {
-		fmt.Fprintf(out, "cannot download Kubernetes: %v\n", err)
-	}
-	return r.compile(ctx, r.missing(names), out)
-}
-
-func (r release) missing(names []string) []string {
-	has := func(name string) bool { return find(name, r.cache) != "" }
-	return slices.DeleteFunc(slices.Clone(names), has)
-}
-
 // download gets those of the programs that Kubernetes publishes.
-func (r release) download(ctx context.Context, names []string, out io.Writer) error {
+func (r release) download(ctx context.Context, names []string, out *log.Logger) error {
 	folder := fmt.Sprintf("%s/%s/bin/%s/%s/", r.server, r.version, runtime.GOOS, runtime.GOARCH)
 	sums := map[string]string{}
 	for _, name := range names {
@@ -107,7 +82,7 @@ func (r release) download(ctx context.Context, names []string, out io.Writer) er
 	if len(sums) == 0 {
 		return nil
 	}
-	fmt.Fprintf(out, "downloading Kubernetes %s from %s, once\n", r.version, r.server)
+	defer announce(out, fmt.Sprintf("downloading Kubernetes %s from %s", r.version, r.server))()
 	for name, want := range sums {
 		err := r.install(name, func(file *os.File) error {
 			hash := sha256.New()
@@ -152,38 +127,52 @@ func (r release) fetch(ctx context.Context, url string, to io.Writer) error {
 	return err
 }
 
-// compile builds programs from their source.
-func (r release) compile(ctx context.Context, names []string, out io.Writer) error {
-	if len(names) == 0 {
-		return nil
-	}
-	fmt.Fprintf(out, "compiling %s, once: up to 7 minutes on 2 cores\n", strings.Join(names, ", "))
+// compile builds programs from their source. Meanwhile it downloads the modules of those that are next.
+func (r release) compile(ctx context.Context, names []string, out *log.Logger) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var downloading sync.WaitGroup
+	defer downloading.Wait()
+	defer cancel()
+	downloading.Go(func() {
+		for _, name := range names[min(1, len(names)):] {
+			_ = r.goCommand(ctx, "list", "-modfile=pinned.mod", "-deps", mainPackages[name]).Run() // go build will report the error
+		}
+	})
+
 	linkerFlags := "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=" + r.version
-	for _, name := range names {
+	for n, name := range names {
+		done := announce(out, fmt.Sprintf("compiling %s (%d of %d)", name, n+1, len(names)))
 		err := r.install(name, func(file *os.File) error {
-			// This also runs in a module that "go get" has downloaded. There goenv.sh is not executable, hence bash, and a
-			// folder with a go.mod would be missing, hence -modfile.
-			cmd := exec.CommandContext(ctx, "bash", "../../goenv.sh",
-				"go", "build", "-modfile=pinned.mod", "-o", file.Name(), linkerFlags, mainPackages[name])
-			cmd.Dir = r.module
-			cmd.Env = append(os.Environ(), "GOWORK=off")
-			// Unlike the default, SIGKILL, an interrupt lets go remove its temporary files.
-			cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-			if output, err := cmd.CombinedOutput(); err != nil {
+			build := r.goCommand(ctx, "build", "-modfile=pinned.mod", "-o", file.Name(), linkerFlags, mainPackages[name])
+			if output, err := build.CombinedOutput(); err != nil {
 				return fmt.Errorf("compile %s: %w\n%s", name, err, output)
 			}
 			return nil
 		})
+		done()
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "%s is ready\n", name)
 	}
 	return nil
 }
 
+// goCommand also works in a module that "go get" has downloaded. There goenv.sh is not executable, hence bash, and a folder with
+// a go.mod would be missing, hence the callers' -modfile.
+func (r release) goCommand(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "bash", append([]string{"../../goenv.sh", "go"}, args...)...)
+	cmd.Dir = r.module
+	cmd.Env = append(os.Environ(), "GOWORK=off")
+	// Unlike the default, SIGKILL, an interrupt lets go remove its temporary files.
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	return cmd
+}
+
 // install puts a program into the cache when write has completed it.
 func (r release) install(name string, write func(*os.File) error) error {
+	if err := os.MkdirAll(r.cache, 0o755); err != nil {
+		return err
+	}
 	file, err := os.CreateTemp(r.cache, "partial-")
 	if err != nil {
 		return err

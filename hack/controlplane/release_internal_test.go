@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"log"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -38,7 +39,7 @@ func TestDownload(t *testing.T) {
 					return response.Result(), nil
 				})
 				r := release{version: "v1.2.3", server: "https://example.com", client: &http.Client{Transport: server}, cache: t.TempDir()}
-				err := r.download(t.Context(), []string{"etcd", "kubectl"}, t.Output())
+				err := r.download(t.Context(), []string{"etcd", "kubectl"}, log.New(t.Output(), "", 0))
 				if (err == nil) != (test.wantError == "") || !strings.Contains(fmt.Sprint(err), test.wantError) {
 					t.Errorf("got the error %v, want one with %q", err, test.wantError)
 				}

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/exec"
+	"strings"
 	"sync"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/kubernetes"
 )
 
@@ -55,6 +58,36 @@ func Binary(t testing.TB, name string) string {
 	found, err := findBinaries(t.Context(), []string{name}, false, nil)
 	requireBinaries(t, err)
 	return found[name]
+}
+
+// Helm returns the path of Helm, which may be in PATH or in the cache, or skips the test.
+func Helm(t testing.TB) string {
+	t.Helper()
+	skipIfShort(t)
+	found, err := findBinaries(t.Context(), []string{"helm"}, false, nil)
+	if err != nil {
+		t.Skip("needs helm: install it and add it to PATH")
+	}
+	return found["helm"]
+}
+
+// NeedVersion skips the test if kube-apiserver is older than a version such as "1.36". With STEADWATCH_K8S=pinned it fails instead.
+func NeedVersion(t testing.TB, oldest string) {
+	t.Helper()
+	output, err := exec.CommandContext(t.Context(), Binary(t, "kube-apiserver"), "--version").Output()
+	if err != nil {
+		t.Fatalf("kube-apiserver --version: %v", err)
+	}
+	actual, err := version.ParseGeneric(strings.TrimSpace(strings.TrimPrefix(string(output), "Kubernetes ")))
+	switch {
+	case err != nil:
+		t.Fatalf("kube-apiserver --version: %v", err)
+	case actual.AtLeast(version.MustParseGeneric(oldest)):
+	case os.Getenv(versionVariable) == forcePinned:
+		t.Fatalf("got the pinned version %s, want at least %s", actual, oldest)
+	default:
+		t.Skipf("needs Kubernetes %s or later, and this is %s: set %s=%s", oldest, actual, versionVariable, forcePinned)
+	}
 }
 
 // Shared is a control plane for all tests of a package. It starts when the first

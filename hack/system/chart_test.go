@@ -53,7 +53,7 @@ func comparableObjects(t *testing.T, manifests []byte) map[string]any {
 // The chart's templates and the kustomizations are written separately. This test keeps them from drifting apart.
 func TestChartMatchesKustomize(t *testing.T) {
 	t.Parallel()
-	helm := tool(t, "helm")
+	helm := controlplane.Helm(t)
 	stdout(t, exec.Command(helm, "lint", "--strict", chart, chartImage))
 	components, err := fs.Glob(os.DirFS("../.."), "manifests/components/*") // so that a new one needs a value in the chart
 	if err != nil {
@@ -126,7 +126,7 @@ patches:
 
 func TestChartRejectsInvalidValues(t *testing.T) {
 	t.Parallel()
-	helm := tool(t, "helm")
+	helm := controlplane.Helm(t)
 	for value, want := range map[string]string{
 		"replicas=two":                "replicas",
 		"replicaCount=3":              "replicaCount",
@@ -165,7 +165,7 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 // kwok only pretends to run the chart's pods, so the test runs the binary with their flags and service account.
 func TestChartLifecycle(t *testing.T) {
 	t.Parallel()
-	program := tool(t, "helm")
+	program := controlplane.Helm(t)
 	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
 	helm := func(args ...string) {
 		t.Helper()

@@ -42,7 +42,7 @@ spec: {hard: {requests.cpu: 4, requests.memory: 4Gi, limits.cpu: 4, limits.memor
 	f.waitForCondition("Stalled", "True FailedCreate")
 
 	t.Run("helm install --wait", func(t *testing.T) {
-		helm := tool(t, "helm")
+		helm := controlplane.Helm(t)
 		chart := t.TempDir()
 		f.must(os.CopyFS(chart, fstest.MapFS{
 			"Chart.yaml": {Data: []byte("apiVersion: v2\nname: web\nversion: 1.0.0")},

@@ -21,7 +21,7 @@ func TestAlertFiresAndResolves(t *testing.T) {
 	t.Parallel()
 	program, err := exec.LookPath("prometheus")
 	if err != nil {
-		t.Skip("it needs prometheus")
+		t.Skip("needs prometheus: install it and add it to PATH")
 	}
 	f := newFixture(t)
 	f.storeFoo("good", "1")

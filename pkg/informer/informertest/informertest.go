@@ -20,8 +20,8 @@
 //     if it is refused.
 //   - It knows nothing of webhooks and admission policies, or of objects that were stored under an earlier schema.
 //   - It changes one field at a time, and does not see an allOf, anyOf, oneOf or not of the field's ancestors.
-//   - It validates as Kubernetes 1.37 does. 1.33 ignores the formats int32 and float, so there such a field also needs a
-//     Minimum and a Maximum.
+//   - It validates as Kubernetes 1.37 does. Versions before 1.36 ignore the formats int32 and float, so there such a field
+//     also needs a Minimum and a Maximum.
 package informertest
 
 import (

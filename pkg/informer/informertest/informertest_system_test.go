@@ -33,6 +33,9 @@ func TestAPIServerAgrees(t *testing.T) {
 
 	for name, test := range mismatches {
 		t.Run(name, func(t *testing.T) {
+			if name == "float32" {
+				controlplane.NeedVersion(t, "1.36") // an older one ignores the format float
+			}
 			// try returns the API server's refusal of a value, or else the error of client-go's decoder for what it would store.
 			try := func(kind string, value any) (refusal, decodeErr error) {
 				body := map[string]any{"apiVersion": "example.com/v1", "kind": kind, "metadata": map[string]any{"name": "a"},

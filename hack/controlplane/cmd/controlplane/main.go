@@ -16,11 +16,12 @@ import (
 	"github.com/steadwatch/steadwatch/hack/controlplane"
 )
 
-const usage = `usage: controlplane up | down | build [PROGRAM...]
+const usage = `usage: controlplane up | down | build [PROGRAM...] | build-for-tests
 
-  up      start a control plane in the background, with its data in .run
-  down    end it and remove .run
-  build   download or compile its programs, and print where they are`
+  up               start a control plane in the background, with its data in .run
+  down             end it and remove .run
+  build            download, install or compile its programs, and print where they are
+  build-for-tests  the same for etcd and kube-apiserver, and for what else tests use unless that takes minutes`
 
 const dir = ".run"
 
@@ -48,6 +49,8 @@ func run(ctx context.Context, args []string) error {
 			fmt.Println(path)
 		}
 		return err
+	case "build-for-tests":
+		return controlplane.BuildForTests(ctx, os.Stderr)
 	default:
 		return errors.New(usage)
 	}
