@@ -4,7 +4,8 @@ VERSION ?=
 PLATFORMS ?= linux/amd64 linux/arm64
 OVERLAYS ?= manifests
 RELEASE = bin/release -image="$(IMAGE)" -version="$(VERSION)" -platforms="$(PLATFORMS)"
-CONTROLPLANE = hack/goenv.sh go run ./hack/controlplane/cmd/controlplane
+COMPILE = hack/progress.sh "compiling for make $@" hack/goenv.sh go build
+CONTROLPLANE = $(COMPILE) -ldflags=-w -o bin/ ./hack/controlplane/cmd/controlplane && bin/controlplane
 
 .PHONY: help
 help: ## list the targets
@@ -16,12 +17,12 @@ build: ## compile bin/controller and bin/kubectl-steadwatch
 
 .PHONY: demo
 demo: ## a rollout and four faults, beside client-go, on a local control plane; Ctrl-C or ARGS=-once cleans up
-	hack/goenv.sh go build -ldflags=-w -o bin/ ./cmd/controller ./hack/demo && bin/demo $(ARGS)
+	@$(COMPILE) -ldflags=-w -o bin/ ./cmd/controller ./hack/demo && bin/demo $(ARGS)
 
 .PHONY: lab
 lab: ## follow one change through the informer pipeline, on a local control plane; docs/pipeline.md has exercises
-	@hack/goenv.sh go build -C docs/examples -ldflags=-w -o ../../bin/ ./byhand
-	@hack/goenv.sh go build -ldflags=-w -o bin/ ./hack/lab && bin/lab
+	@$(COMPILE) -C docs/examples -ldflags=-w -o ../../bin/ ./byhand
+	@$(COMPILE) -ldflags=-w -o bin/ ./hack/lab && bin/lab
 
 .PHONY: test
 test: ## the tests, on a real API server; ARGS are flags for go test
@@ -34,8 +35,12 @@ test-race: ## the same with the race detector, which compiles everything again a
 # The tests in files with the build tag "long", separated by |.
 LONG_TESTS = $(shell git grep -l '^//go:build long' | xargs sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' | paste -sd '|' -)
 
+# Their limits and figures are those of one version of Kubernetes.
+test-long compare: override export STEADWATCH_K8S = pinned
+
 .PHONY: test-long
 test-long: ## the tests that take minutes: faults, failovers, a soak, shards, Helm, a gateway, the image, a reproducible release
+	@$(CONTROLPLANE) build etcd kube-apiserver kube-controller-manager kube-scheduler kwok kubectl >/dev/null
 	hack/test.sh -race -tags long -timeout 90m -run '^($(LONG_TESTS))$$' $(ARGS)
 
 .PHONY: compare
@@ -63,11 +68,11 @@ simulate: ## run a workload on the queue and on client-go's, on a fake clock; AR
 
 .PHONY: up
 up: ## start a control plane in .run/ and leave it running
-	$(CONTROLPLANE) up
+	@$(CONTROLPLANE) up
 
 .PHONY: down
 down: ## stop that control plane and remove .run/
-	$(CONTROLPLANE) down
+	@$(CONTROLPLANE) down
 
 .PHONY: image
 image: bin/release ## build the image, push it to IMAGE and print its digest
