@@ -5,7 +5,7 @@ PLATFORMS ?= linux/amd64 linux/arm64
 OVERLAYS ?= manifests
 RELEASE = bin/release -image="$(IMAGE)" -version="$(VERSION)" -platforms="$(PLATFORMS)"
 COMPILE = hack/progress.sh "compiling for make $@" hack/goenv.sh go build
-CONTROLPLANE = $(COMPILE) -ldflags=-w -o bin/ ./hack/controlplane/cmd/controlplane && bin/controlplane
+CONTROLPLANE = $(COMPILE) -ldflags=-w -o bin/ ./cmd/controlplane && bin/controlplane
 
 .PHONY: help
 help: ## list the targets

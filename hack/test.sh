@@ -10,7 +10,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 # table of TestFaults, are in bin/test.json.
 hack/progress.sh "compiling the test runner" hack/goenv.sh bash -c '
   go build -C hack/tools -ldflags=-w -o ../../bin/ gotest.tools/gotestsum &&
-    go build -ldflags=-w -o bin/ ./hack/controlplane/cmd/controlplane' || exit
+    go build -ldflags=-w -o bin/ ./cmd/controlplane' || exit
 if [[ " $* " != *" -short "* ]]; then
   bin/controlplane build-for-tests || exit
 fi

@@ -31,7 +31,7 @@ jobs:
           /go/pkg/mod
           ~/.cache/go-build
           ~/.cache/steadwatch/controlplane
-        key: go-${{ hashFiles('**/go.sum', 'hack/controlplane/binaries/pinned.mod') }}
+        key: go-${{ hashFiles('**/go.sum', 'pkg/controller/controllertest/controlplane/binaries/pinned.mod') }}
         restore-keys: go-
     - run: .ci/run
 

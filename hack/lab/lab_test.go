@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
 func main() {

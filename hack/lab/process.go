@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
 var errSilent = errors.New("byhand has fallen silent")

@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/steadwatch/steadwatch/hack/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
 // The default has room for two consistency checks of each informer. A shorter time understates the load.

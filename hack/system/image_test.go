@@ -24,7 +24,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
 // TestImage installs with "make deploy", and then does the kubelet's part: it pulls the image and runs it. It is long

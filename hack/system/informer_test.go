@@ -11,9 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/steadwatch/steadwatch/hack/poll"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	listers "github.com/steadwatch/steadwatch/pkg/generated/listers/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )

@@ -12,7 +12,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
 var largeWebApps = flag.Int("large-webapps", 3, "how many WebApps TestLargestWebAppsFitTheMemoryLimit stores")

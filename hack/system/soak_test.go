@@ -17,7 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/steadwatch/steadwatch/hack/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
 var soakDuration = flag.Duration("soak", 10*time.Minute, "for how long TestSoak makes changes and faults")

@@ -18,9 +18,9 @@ import (
 	"k8s.io/client-go/metadata"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/steadwatch/steadwatch/hack/faultproxy"
-	"github.com/steadwatch/steadwatch/hack/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
 const (

@@ -35,7 +35,7 @@ func TestTemplate(t *testing.T) {
 
 	// The command that gets the control plane works from the new module, with an empty cache of binaries.
 	run("sh", "-c", `GOCACHE=$(go env GOCACHE) XDG_CACHE_HOME=$0 KUBEBUILDER_ASSETS= \
-		go run github.com/steadwatch/steadwatch/hack/controlplane/cmd/controlplane build etcd`, t.TempDir())
+		go run github.com/steadwatch/steadwatch/cmd/controlplane build etcd`, t.TempDir())
 }
 
 // copyAsDownloaded copies a module as its zip file has it: without nested modules, and without executable files.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
 // tool returns the path of a program. If it is not installed, the test is skipped, which fails CI.

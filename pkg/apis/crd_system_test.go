@@ -13,9 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	platform "github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
 var plane controlplane.Shared

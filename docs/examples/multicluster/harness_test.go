@@ -16,9 +16,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
-	"github.com/steadwatch/steadwatch/hack/faultproxy"
-	"github.com/steadwatch/steadwatch/hack/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
 

@@ -5,7 +5,7 @@ package main
 import (
 	"testing"
 
-	"github.com/steadwatch/steadwatch/hack/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
 // The cluster accepts connections and requests, and answers none.

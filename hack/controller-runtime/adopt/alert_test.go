@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
-	"github.com/steadwatch/steadwatch/hack/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
 // Prometheus has the manager's rules too, none of which may fire for this operator.

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/kube-openapi/pkg/validation/spec"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
 // Each mismatch is one field in the CRD Planted, and one in the CRD Fixed, which follows the advice.

@@ -12,8 +12,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"example.com/platform/generated/clientset/versioned"
-	"github.com/steadwatch/steadwatch/hack/controlplane"
-	"github.com/steadwatch/steadwatch/hack/poll"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
 // CheckOutput starts run on an API server that holds an undecodable Foo, so that client-go's informer would never sync.

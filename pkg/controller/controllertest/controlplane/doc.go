@@ -17,7 +17,7 @@
 // restore etcd from a Snapshot, or add a second API server with AddPeer and cut
 // that off from etcd. Other programs call Start. To start one by hand, run
 //
-//	go run ./hack/controlplane/cmd/controlplane up
+//	go run ./cmd/controlplane up
 //
 // # Programs
 //

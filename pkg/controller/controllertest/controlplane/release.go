@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	_ "embed"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -37,7 +39,6 @@ func isPublished(name, goos string) bool {
 
 // release is the version of the control plane that binaries/pinned.mod names.
 type release struct {
-	module  string // the folder of pinned.mod
 	version string // of Kubernetes
 	server  string // has the official programs of Kubernetes
 	cache   string // the folder for the programs
@@ -46,23 +47,23 @@ type release struct {
 
 var kubernetesVersion = regexp.MustCompile(`k8s\.io/kubernetes (v\S+)`)
 
-func pinnedRelease(cache string) (release, error) {
-	_, source, _, _ := runtime.Caller(0)
-	module := filepath.Join(filepath.Dir(source), "binaries")
-	versions, err := os.ReadFile(filepath.Join(module, "pinned.mod"))
-	if err != nil {
-		return release{}, fmt.Errorf("find the versions of the control plane: %w: run this from its source and "+
-			"without -trimpath, or set KUBEBUILDER_ASSETS to a folder with the programs", err)
-	}
-	version := string(kubernetesVersion.FindSubmatch(versions)[1])
-	hash := sha256.Sum256(versions) // so that another version of any module gets another cache
+// The go.mod and go.sum that the programs are compiled with. They have other names, because "go get" omits a folder with a go.mod.
+var (
+	//go:embed binaries/pinned.mod
+	pinnedMod []byte
+	//go:embed binaries/pinned.sum
+	pinnedSum []byte
+)
+
+func pinnedRelease(cache string) release {
+	version := string(kubernetesVersion.FindSubmatch(pinnedMod)[1])
+	hash := sha256.Sum256(pinnedMod) // so that another version of any module gets another cache
 	return release{
-		module:  module,
 		version: version,
 		server:  cmp.Or(os.Getenv("STEADWATCH_K8S_MIRROR"), "https://dl.k8s.io/release"),
 		cache:   filepath.Join(cache, fmt.Sprintf("%s-%x", version, hash[:4])),
 		client:  http.DefaultClient,
-	}, nil
+	}
 }
 
 // download gets those of the programs that Kubernetes publishes.
@@ -129,13 +130,25 @@ func (r release) fetch(ctx context.Context, url string, to io.Writer) error {
 
 // compile builds programs from their source. Meanwhile it downloads the modules of those that are next.
 func (r release) compile(ctx context.Context, names []string, out *log.Logger) error {
+	module, err := os.MkdirTemp("", "steadwatch-module-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(module)
+	if err := errors.Join(
+		os.WriteFile(filepath.Join(module, "go.mod"), pinnedMod, 0o600),
+		os.WriteFile(filepath.Join(module, "go.sum"), pinnedSum, 0o600),
+	); err != nil {
+		return err
+	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	var downloading sync.WaitGroup
 	defer downloading.Wait()
 	defer cancel()
 	downloading.Go(func() {
 		for _, name := range names[min(1, len(names)):] {
-			_ = r.goCommand(ctx, "list", "-modfile=pinned.mod", "-deps", mainPackages[name]).Run() // go build will report the error
+			_ = goCommand(ctx, module, "list", "-deps", mainPackages[name]).Run() // go build will report the error
 		}
 	})
 
@@ -143,7 +156,7 @@ func (r release) compile(ctx context.Context, names []string, out *log.Logger) e
 	for n, name := range names {
 		done := announce(out, fmt.Sprintf("compiling %s (%d of %d)", name, n+1, len(names)))
 		err := r.install(name, func(file *os.File) error {
-			build := r.goCommand(ctx, "build", "-modfile=pinned.mod", "-o", file.Name(), linkerFlags, mainPackages[name])
+			build := goCommand(ctx, module, "build", "-o", file.Name(), linkerFlags, mainPackages[name])
 			if output, err := build.CombinedOutput(); err != nil {
 				return fmt.Errorf("compile %s: %w\n%s", name, err, output)
 			}
@@ -157,12 +170,12 @@ func (r release) compile(ctx context.Context, names []string, out *log.Logger) e
 	return nil
 }
 
-// goCommand also works in a module that "go get" has downloaded. There goenv.sh is not executable, hence bash, and a folder with
-// a go.mod would be missing, hence the callers' -modfile.
-func (r release) goCommand(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "bash", append([]string{"../../goenv.sh", "go"}, args...)...)
-	cmd.Dir = r.module
-	cmd.Env = append(os.Environ(), "GOWORK=off")
+// goCommand has the settings of hack/goenv.sh. They make Go compile quickly, and share its build cache with "make test".
+func goCommand(ctx context.Context, module, verb string, args ...string) *exec.Cmd {
+	flags := []string{verb, "-mod=readonly", "-buildvcs=false", "-gcflags=all=-dwarf=false -l", "-gcflags=std=-dwarf=false"}
+	cmd := exec.CommandContext(ctx, "go", append(flags, args...)...)
+	cmd.Dir = module
+	cmd.Env = append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0", "GOGC=400", "GOMEMLIMIT=2GiB")
 	// Unlike the default, SIGKILL, an interrupt lets go remove its temporary files.
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	return cmd

@@ -4,7 +4,7 @@
 //
 // k8s.io/kubernetes requires its own parts at v0.0.0: each is replaced by its
 // published version.
-module github.com/steadwatch/steadwatch/hack/controlplane/binaries
+module github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane/binaries
 
 go 1.26.0
 

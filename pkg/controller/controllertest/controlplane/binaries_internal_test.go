@@ -60,10 +60,7 @@ func (m machine) sources(t *testing.T) sources {
 	tools := t.TempDir()
 	writeScript(t, tools, "go", "#!/bin/sh\n"+fakeGo)
 	t.Setenv("PATH", tools+":/usr/bin:/bin")
-	pinned, err := pinnedRelease(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	pinned := pinnedRelease(t.TempDir())
 	pinned.client = &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
 		const program = scriptStart + "downloaded"
 		response := httptest.NewRecorder()

@@ -1,8 +1,8 @@
 // Command controlplane runs a control plane in the background:
 //
-//	go run ./hack/controlplane/cmd/controlplane up
+//	go run ./cmd/controlplane up
 //	export KUBECONFIG=$PWD/.run/kubeconfig
-//	go run ./hack/controlplane/cmd/controlplane down
+//	go run ./cmd/controlplane down
 package main
 
 import (
@@ -13,7 +13,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/steadwatch/steadwatch/hack/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
 const usage = `usage: controlplane up | down | build [PROGRAM...] | build-for-tests

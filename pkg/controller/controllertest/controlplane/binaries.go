@@ -54,8 +54,8 @@ func sourcesFromEnvironment() (sources, error) {
 	s.conda = condaForge{
 		manager: findPackageManager(), goos: runtime.GOOS, cache: filepath.Join(cache, "conda-forge"), timeout: condaTimeout,
 	}
-	s.pinned, err = pinnedRelease(cache)
-	return s, err
+	s.pinned = pinnedRelease(cache)
+	return s, nil
 }
 
 // find returns the path of a program that is there already, or "".
@@ -142,13 +142,13 @@ func (s sources) fetch(ctx context.Context, names []string, out *log.Logger) {
 func findBinaries(ctx context.Context, names []string, build bool, out io.Writer) (map[string]string, error) {
 	s, err := sourcesFromEnvironment()
 	switch missing := s.missing(names...); {
-	case len(missing) == 0 && s.forced == "": // KUBEBUILDER_ASSETS may have them all, and then needs neither a cache nor the source
+	case len(missing) == 0 && s.forced == "": // KUBEBUILDER_ASSETS may have them all, and then needs no cache
 	case err != nil:
 		return nil, err
 	case len(missing) == 0:
 	case !build:
-		return nil, fmt.Errorf("%w: run \"go run %s build %s\"", ErrNoBinaries,
-			"github.com/steadwatch/steadwatch/hack/controlplane/cmd/controlplane", strings.Join(missing, " "))
+		return nil, fmt.Errorf("%w: run \"go run -mod=readonly %s build %s\"", ErrNoBinaries,
+			"github.com/steadwatch/steadwatch/cmd/controlplane", strings.Join(missing, " "))
 	default:
 		if err := s.get(ctx, names, nil, log.New(out, "", 0)); err != nil {
 			return nil, err

@@ -20,6 +20,10 @@ type Config struct {
 	// Pods of a Deployment get Ready.
 	Full bool
 
+	// CRDs are files or folders for ApplyFile. They are applied before kube-controller-manager starts, whose garbage collector
+	// takes up to 30 seconds to discover a CRD that is applied later.
+	CRDs []string
+
 	// ExtraAPIServerArgs are added to kube-apiserver's arguments.
 	ExtraAPIServerArgs []string
 
@@ -101,6 +105,11 @@ func (c *ControlPlane) start(ctx context.Context) error {
 	}
 	if err := c.startAPIServer(ctx); err != nil {
 		return err
+	}
+	for _, path := range c.config.CRDs {
+		if err := c.ApplyFile(ctx, path); err != nil {
+			return err
+		}
 	}
 	if c.config.Full {
 		if err := c.startControllersAndNode(ctx); err != nil {
