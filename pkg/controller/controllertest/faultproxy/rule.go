@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -37,7 +38,10 @@ type Rule struct {
 }
 
 // IsWatch reports whether a request is a watch. It can serve as a rule's Match.
-func IsWatch(r *http.Request) bool { return r.URL.Query().Get("watch") == "true" }
+func IsWatch(r *http.Request) bool {
+	isWatch, _ := strconv.ParseBool(r.URL.Query().Get("watch")) // other clients than client-go send 1 or True
+	return isWatch
+}
 
 // rule is a Rule that has been added.
 type rule struct {

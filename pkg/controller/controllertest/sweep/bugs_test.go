@@ -1,0 +1,251 @@
+package sweep_test
+
+// Each controller in this file has a bug that a controller in real use has had, and a correct twin.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
+)
+
+type bug struct {
+	controller func(c *toy, isBuggy bool) reconcileFunc
+	steps      []sweep.Step
+	run, harm  string // a run that shows the bug, and a line of its report
+}
+
+var bugs = map[string]bug{
+	"restart-only-after-update": {
+		restartAfterUpdate, []sweep.Step{
+			{Apply: deployment + "\n---\n" + spec("v: '1'"), NoFaults: true},
+			{Patch: spec("v: '2'")},
+			{Delete: spec(""), NoFaults: true}, // a fault that lasts through it must not make the rollout look late
+		},
+		"step2-crash-after-update-ConfigMap-copy", `Deployment/web .spec.template in this step: got "not rolled out"`,
+	},
+	"edge-triggered": {
+		copyOnEdge, []sweep.Step{{Apply: spec("v: '1'")}, {Patch: spec("v: '2'")}},
+		"step2-down", `ConfigMap/copy .data.v: got "1", and without faults "2"`,
+	},
+	"delete-handler": {
+		cleanUpInHandler, []sweep.Step{{Apply: spec("")}, {Delete: spec("")}},
+		"step2-down", "Secret/copy: exists, but not without faults",
+	},
+	"generate-name": {
+		createThenNote,
+		[]sweep.Step{{Apply: spec(""), Want: "{apiVersion: v1, kind: ConfigMap, metadata: {annotations: {issued: 'true'}}}"}},
+		"step1-crash-after-create-Secret-token", "Secret/token-*: created twice, and without faults once",
+	},
+	"count-in-cache": {
+		oneJobAtATime, []sweep.Step{{Apply: spec("a: run")}, {Patch: spec("b: run")}},
+		"step1-late-jobs-batch", "Job/b: created once, and without faults never",
+	},
+	"create-or-update": {
+		finalizeByCreateOrUpdate, []sweep.Step{{Apply: spec("v: '1'")}, {Delete: spec(""), Gone: spec("")}},
+		"step2-catch-up-after-update-ConfigMap-spec", "ConfigMap/spec: created once, and without faults never",
+	},
+	"sticky-condition": {
+		degradeAfterError, []sweep.Step{{Apply: spec("")}},
+		"step1-lost-after-create-Secret-copy", `ConfigMap/spec .metadata.annotations.degraded: got "true", and without faults none`,
+	},
+	"delete-by-spec": {
+		stopPods, []sweep.Step{{Apply: spec("pods: '2'"), NoFaults: true}, {Patch: spec("pods: '1'")}, {Patch: spec("stopped: 'true'")}},
+		"step2-down-for-two-steps", "Pod/pod-1: exists, but not without faults",
+	},
+	"roll-at-first-sight": {
+		rollAtFirstSight, []sweep.Step{{Apply: deployment + "\n---\n" + spec("v: '1'")}},
+		"step1-restart", "Deployment/web: rolled out twice, and without faults once",
+	},
+}
+
+const deployment = `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {app: web}},
+  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}}}`
+
+var podSpec = corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "main", Image: "main"}}}
+
+// markPods rolls the Deployment out, unless its pods have that mark.
+func (c *toy) markPods(mark string) error {
+	patch := fmt.Appendf(nil, `{"spec": {"template": {"metadata": {"annotations": {"mark": %q}}}}}`, mark)
+	_, err := c.kube.AppsV1().Deployments(c.namespace).Patch(c.ctx, "web", types.MergePatchType, patch, metav1.PatchOptions{})
+	return err
+}
+
+func now() string { return time.Now().Format(time.RFC3339Nano) }
+
+func restartAfterUpdate(c *toy, isBuggy bool) reconcileFunc {
+	return func(spec *corev1.ConfigMap) error {
+		hasChanged, err := c.ensureCopy(spec)
+		switch {
+		case err != nil:
+			return err
+		case !isBuggy:
+			return c.markPods(spec.Data["v"])
+		case hasChanged:
+			return c.markPods(now())
+		}
+		return nil
+	}
+}
+
+func copyOnEdge(c *toy, isBuggy bool) reconcileFunc {
+	var previous *corev1.ConfigMap
+	return func(spec *corev1.ConfigMap) error {
+		_, err := c.configMaps.Get(c.ctx, "copy", metav1.GetOptions{})
+		isEdit := previous != nil && !maps.Equal(previous.Data, spec.Data)
+		if !isBuggy || isEdit || err != nil {
+			if _, err := c.ensureCopy(spec); err != nil {
+				return err
+			}
+		}
+		previous = spec
+		return nil
+	}
+}
+
+const finalizer = "example.com/clean-up"
+
+func (c *toy) deleteCopy() error {
+	return unless(apierrors.IsNotFound, c.secrets.Delete(c.ctx, "copy", metav1.DeleteOptions{}))
+}
+
+// withFinalizer creates the Secret "copy", and deletes it before it calls release.
+func (c *toy) withFinalizer(release reconcileFunc) reconcileFunc {
+	return func(spec *corev1.ConfigMap) error {
+		switch {
+		case spec.DeletionTimestamp != nil:
+			if err := c.deleteCopy(); err != nil {
+				return err
+			}
+			spec.Finalizers = nil
+			return release(spec)
+		case len(spec.Finalizers) == 0:
+			spec.Finalizers = []string{finalizer}
+			return c.update(spec)
+		}
+		return c.ensureSecret(named("copy"))
+	}
+}
+
+func cleanUpInHandler(c *toy, isBuggy bool) reconcileFunc {
+	if !isBuggy {
+		return c.withFinalizer(c.update)
+	}
+	handler := cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { _ = c.deleteCopy() }} // a handler cannot retry
+	_, _ = c.informers.Core().V1().ConfigMaps().Informer().AddEventHandler(handler)          // it has not started
+	return func(*corev1.ConfigMap) error { return c.ensureSecret(named("copy")) }
+}
+
+func createThenNote(c *toy, isBuggy bool) reconcileFunc {
+	return func(spec *corev1.ConfigMap) error {
+		if spec.Annotations["issued"] != "" {
+			return nil
+		}
+		meta := named("token")
+		if isBuggy {
+			meta = metav1.ObjectMeta{GenerateName: "token-"}
+		}
+		if err := c.ensureSecret(meta); err != nil {
+			return err
+		}
+		return c.annotate(spec, "issued", "true")
+	}
+}
+
+// oneJobAtATime runs a Job for each key of the owner. No Job ever finishes here.
+func oneJobAtATime(c *toy, isBuggy bool) reconcileFunc {
+	cached, client := c.informers.Batch().V1().Jobs(), c.kube.BatchV1().Jobs(c.namespace)
+	c.watch(cached.Informer())
+	countRunning := func() (int, error) {
+		if isBuggy {
+			jobs, err := cached.Lister().List(labels.Everything())
+			return len(jobs), err
+		}
+		jobs, err := client.List(c.ctx, metav1.ListOptions{})
+		return len(jobs.Items), err
+	}
+	return func(spec *corev1.ConfigMap) error {
+		if running, err := countRunning(); err != nil || running > 0 {
+			return err
+		}
+		for _, name := range slices.Sorted(maps.Keys(spec.Data)) {
+			job := &batchv1.Job{ObjectMeta: named(name), Spec: batchv1.JobSpec{Template: corev1.PodTemplateSpec{Spec: podSpec}}}
+			if _, err := client.Create(c.ctx, job, metav1.CreateOptions{}); !apierrors.IsAlreadyExists(err) {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+func finalizeByCreateOrUpdate(c *toy, isBuggy bool) reconcileFunc {
+	return c.withFinalizer(func(spec *corev1.ConfigMap) error {
+		defer c.queue.AddAfter("spec", 500*time.Millisecond) // as if for the event of the deleted child
+		if isBuggy && c.cachedSpec() == nil {
+			_, err := c.configMaps.Create(c.ctx, &corev1.ConfigMap{ObjectMeta: named("spec")}, metav1.CreateOptions{})
+			return err
+		}
+		return unless(apierrors.IsNotFound, c.update(spec))
+	})
+}
+
+func degradeAfterError(c *toy, isBuggy bool) reconcileFunc {
+	return func(spec *corev1.ConfigMap) error {
+		if err := c.ensureSecret(named("copy")); err != nil {
+			return c.annotate(spec, "degraded", "true") // its event causes the retry
+		}
+		if isBuggy || spec.Annotations["degraded"] == "" {
+			return nil
+		}
+		spec.Annotations = nil
+		return c.update(spec)
+	}
+}
+
+// stopPods keeps as many pods as the owner says, or none once that is stopped.
+func stopPods(c *toy, isBuggy bool) reconcileFunc {
+	pods := c.kube.CoreV1().Pods(c.namespace)
+	return func(spec *corev1.ConfigMap) error {
+		const most = 3
+		count, _ := strconv.Atoi(spec.Data["pods"]) // the steps have a number
+		for i := range most {
+			name, isStopped := fmt.Sprint("pod-", i), spec.Data["stopped"] != ""
+			var err error
+			switch {
+			case !isStopped && i < count:
+				_, err = pods.Create(c.ctx, &corev1.Pod{ObjectMeta: named(name), Spec: podSpec}, metav1.CreateOptions{})
+			case !isStopped || i < count || !isBuggy:
+				err = pods.Delete(c.ctx, name, metav1.DeleteOptions{})
+			}
+			if err != nil && !apierrors.IsAlreadyExists(err) && !apierrors.IsNotFound(err) {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+func rollAtFirstSight(c *toy, isBuggy bool) reconcileFunc {
+	seen := ""
+	return func(spec *corev1.ConfigMap) error {
+		if !isBuggy {
+			return c.markPods(spec.Data["v"])
+		}
+		if seen == spec.Data["v"] {
+			return nil
+		}
+		seen = spec.Data["v"]
+		return c.markPods(now())
+	}
+}

@@ -1,0 +1,93 @@
+package sweep
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"time"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+)
+
+// Program is a controller that runs as a process. So that it cannot find the user's cluster, its environment has only PATH, an
+// empty HOME, a KUBECONFIG for the run, and Env.
+//
+// In Command and Env, $KUBECONFIG stands for that file, $NAMESPACE for the run's namespace, and $PORT1, $PORT2 and so on for free
+// TCP ports.
+type Program struct {
+	Command []string // the program and its arguments
+	Env     map[string]string
+	Dir     string // the working directory; the default is that of this process
+}
+
+var programVariable = regexp.MustCompile(`\$(KUBECONFIG|NAMESPACE|PORT\d*)\b`)
+
+// Run is a [Controller]. When ctx ends, it kills the process and its children.
+func (p Program) Run(ctx context.Context, config *rest.Config) error {
+	if len(p.Command) == 0 {
+		return errors.New("the program has no command")
+	}
+	dir, err := os.MkdirTemp("", "sweep-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	home, kubeconfig := filepath.Join(dir, "home"), filepath.Join(dir, "kubeconfig")
+	if err := errors.Join(os.Mkdir(home, 0o700), writeKubeconfig(kubeconfig, config, Namespace(ctx))); err != nil {
+		return err
+	}
+
+	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "KUBECONFIG=" + kubeconfig}
+	for name, value := range p.Env {
+		env = append(env, name+"="+value)
+	}
+	values := map[string]string{"$KUBECONFIG": kubeconfig, "$NAMESPACE": Namespace(ctx)}
+	for _, name := range programVariable.FindAllString(strings.Join(p.Command, " ")+" "+strings.Join(env, " "), -1) {
+		if values[name] == "" {
+			if values[name], err = controlplane.FreePort(); err != nil {
+				return err
+			}
+		}
+	}
+
+	command := expand(p.Command, values)
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Dir, cmd.Env = p.Dir, expand(env, values)
+	cmd.Stdout, cmd.Stderr = &runOf(ctx).log, &runOf(ctx).log
+	cmd.SysProcAttr, cmd.WaitDelay = cmp.Or(controlplane.ChildAttributes(), &syscall.SysProcAttr{Setpgid: true}), time.Second
+	killGroup := func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.Cancel = killGroup
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	err = cmd.Wait()
+	_ = killGroup() // fails unless it has left children behind
+	return err
+}
+
+func expand(words []string, values map[string]string) (expanded []string) {
+	for _, word := range words {
+		expanded = append(expanded, programVariable.ReplaceAllStringFunc(word, func(name string) string { return values[name] }))
+	}
+	return expanded
+}
+
+func writeKubeconfig(file string, config *rest.Config, namespace string) error {
+	const name = "sweep"
+	return clientcmd.WriteToFile(clientcmdapi.Config{
+		CurrentContext: name,
+		Contexts:       map[string]*clientcmdapi.Context{name: {Cluster: name, AuthInfo: name, Namespace: namespace}},
+		Clusters:       map[string]*clientcmdapi.Cluster{name: {Server: config.Host, CertificateAuthorityData: config.CAData}},
+		AuthInfos:      map[string]*clientcmdapi.AuthInfo{name: {Token: "unused"}}, // without credentials, kubectl asks for some
+	}, file)
+}

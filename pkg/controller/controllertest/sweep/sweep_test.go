@@ -1,0 +1,172 @@
+package sweep_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
+)
+
+var plane controlplane.Shared
+
+func TestMain(m *testing.M) { os.Exit(plane.Main(m)) }
+
+// shortPatience is for a sweep that has to find harm, and so cannot fail from a false alarm.
+const shortPatience = 6 * time.Second
+
+func TestBugAndTwin(t *testing.T) {
+	t.Parallel()
+	testPair(t, bugs["generate-name"])
+}
+
+func testPair(t *testing.T, b bug) {
+	scenario := func(t *testing.T, isBuggy bool) sweep.Scenario {
+		controller := newToy(func(c *toy) reconcileFunc { return b.controller(c, isBuggy) })
+		return sweep.Scenario{ControlPlane: plane.ForTest(t), Controller: controller, Steps: b.steps}
+	}
+	t.Run("bug", func(t *testing.T) {
+		t.Parallel()
+		s := scenario(t, true)
+		s.Patience = shortPatience
+		report, err := sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("^" + b.run + "$")})
+		expect(t, report, err, "1 of 1 runs show harm", b.harm, "FAULT: ")
+	})
+	t.Run("twin", func(t *testing.T) {
+		t.Parallel()
+		sweep.Test(t, scenario(t, false))
+	})
+}
+
+// expect checks the text of a report, or else of the error.
+func expect(t *testing.T, report *sweep.Report, err error, want ...string) (got string) {
+	t.Helper()
+	if err != nil {
+		got = "error: " + err.Error()
+	} else {
+		got = report.String()
+	}
+	t.Log(got)
+	for _, text := range want {
+		if !strings.Contains(got, text) {
+			t.Errorf("want %q in that", text)
+		}
+	}
+	return got
+}
+
+func TestOneEntryForEachCause(t *testing.T) {
+	t.Parallel()
+	b := bugs["generate-name"]
+	controller := newToy(func(c *toy) reconcileFunc { return b.controller(c, true) })
+	s := sweep.Scenario{ControlPlane: plane.ForTest(t), Controller: controller, Steps: b.steps, Patience: shortPatience}
+	options := sweep.Options{Only: regexp.MustCompile("Secret"), Repeat: func(run string) string { return "repeat " + run }}
+	report, err := sweep.Run(t.Context(), s, options)
+	expect(t, report, err, "Cause 1 of 1", ": repeat "+b.run+"\n", "Also in: step1-lost-after-create-Secret-token", `
+  step 1: apply ConfigMap/spec
+    create Secret/token-*
+  FAULT: the controller crashes before it has the response
+  FAULT: the controller starts again
+    create Secret/token-*
+    update ConfigMap/spec: .metadata.annotations.issued
+`)
+}
+
+func TestReportHasNoSecretData(t *testing.T) {
+	t.Parallel()
+	leaksAfterError := newToy(func(c *toy) reconcileFunc {
+		return func(spec *corev1.ConfigMap) error {
+			if err := c.ensureSecret(named("copy")); err != nil {
+				klog.FromContext(c.ctx).Info("Failed", "password", secretData+"@"+c.namespace)
+				return c.annotate(spec, "failed", "with "+secretData+"@"+c.namespace)
+			}
+			return nil
+		}
+	})
+	s := sweep.Scenario{
+		ControlPlane: plane.ForTest(t), Controller: leaksAfterError, Steps: []sweep.Step{{Apply: spec("")}}, Patience: shortPatience,
+	}
+	report, err := sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("lost-after")})
+	if got := expect(t, report, err, `got "with <hidden>"`, `password="<hidden>"`); strings.Contains(got, secretData) {
+		t.Error("got the data of a Secret")
+	}
+}
+
+// These end before the first run with a fault.
+func TestScenariosThatDoNotWork(t *testing.T) {
+	t.Parallel()
+	toyOf := func(reconcile func(*toy, *corev1.ConfigMap) error) sweep.Controller {
+		return newToy(func(c *toy) reconcileFunc { return func(spec *corev1.ConfigMap) error { return reconcile(c, spec) } })
+	}
+	idle := toyOf(func(*toy, *corev1.ConfigMap) error { return nil })
+	works := toyOf(func(c *toy, _ *corev1.ConfigMap) error { return c.ensureSecret(named("copy")) })
+	create := []sweep.Step{{Apply: spec("")}}
+	for name, test := range map[string]struct {
+		scenario sweep.Scenario
+		want     string
+	}{
+		"unmet want": {
+			sweep.Scenario{Controller: works, Steps: []sweep.Step{{Apply: spec(""), Want: "{apiVersion: v1, kind: Secret, type: tls}"}}},
+			`error: step 1 does not work even without faults: Secret/*: the step wants it, but .type is "Opaque"`,
+		},
+		"no writes": {sweep.Scenario{Controller: idle, Steps: create}, "error: the controller has written nothing"},
+		"unknown kind": {
+			sweep.Scenario{Controller: idle, Steps: []sweep.Step{{Apply: "{apiVersion: a.b/v1, kind: Foo, metadata: {name: a}}"}}},
+			"add its CRD",
+		},
+		"controller fails": {
+			sweep.Scenario{Controller: func(context.Context, *rest.Config) error { return errors.New("no license") }, Steps: create},
+			"error: the controller has failed: no license",
+		},
+		"another namespace": {
+			sweep.Scenario{Steps: create, Controller: toyOf(func(c *toy, _ *corev1.ConfigMap) error {
+				_, err := c.kube.CoreV1().Secrets("default").Create(c.ctx, &corev1.Secret{ObjectMeta: named("a")}, metav1.CreateOptions{})
+				return err
+			})},
+			"or set clusterWide",
+		},
+		"hot loop": {
+			sweep.Scenario{Steps: create, Controller: toyOf(func(c *toy, spec *corev1.ConfigMap) error {
+				time.Sleep(100 * time.Millisecond)
+				return c.annotate(spec, "seen", now())
+			})},
+			"the controller: never comes to rest; its last write is update ConfigMap/spec: .metadata.annotations.seen",
+		},
+		"invariant": {
+			sweep.Scenario{Controller: works, Steps: create, Invariant: func(before, after sweep.Objects) error {
+				if before.Get("Secret", "copy") == nil && after.Get("Secret", "copy") != nil && before.Get("ConfigMap", "spec") != nil {
+					return errors.New("the Secret comes second")
+				}
+				return nil
+			}},
+			"the invariant: the Secret comes second",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := test.scenario
+			s.ControlPlane, s.Patience, s.References = plane.ForTest(t), shortPatience, 2
+			report, err := sweep.Run(t.Context(), s, sweep.Options{})
+			expect(t, report, err, test.want)
+		})
+	}
+}
+
+func TestSweepFailsWithoutPrograms(t *testing.T) {
+	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "KUBEBUILDER_ASSETS"} {
+		t.Setenv(name, t.TempDir())
+	}
+	s := sweep.Scenario{Controller: sweep.Program{}.Run, Steps: []sweep.Step{{Apply: spec("")}}}
+	report, err := sweep.Run(t.Context(), s, sweep.Options{})
+	expect(t, report, err, "error: ", "cmd/controlplane build etcd kube-apiserver")
+}
