@@ -12,7 +12,7 @@ help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "%-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## compile bin/controller and bin/kubectl-steadwatch
+build: ## compile the controller, the kubectl plugin and the other programs of cmd/ into bin/
 	go build -o bin/ ./cmd/...
 
 .PHONY: demo
@@ -39,7 +39,7 @@ LONG_TESTS = $(shell git grep -l '^//go:build long' | xargs sed -n 's/^func \(Te
 test-long compare: override export STEADWATCH_K8S = pinned
 
 .PHONY: test-long
-test-long: ## the tests that take minutes: faults, failovers, a soak, shards, Helm, a gateway, the image, a reproducible release
+test-long: ## the tests that take minutes: sweeps, faults, failovers, a soak, shards, Helm, a gateway, the image, a reproducible release
 	@$(CONTROLPLANE) build etcd kube-apiserver kube-controller-manager kube-scheduler kwok kubectl >/dev/null
 	hack/test.sh -race -tags long -timeout 90m -run '^($(LONG_TESTS))$$' $(ARGS)
 

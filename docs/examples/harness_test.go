@@ -28,13 +28,16 @@ var plane = controlplane.Shared{Config: controlplane.Config{
 
 // TestMain lets the test binary stand in for the program, which saves a build and lets the race detector see it.
 func TestMain(m *testing.M) {
-	if os.Getenv("RUN_PLATFORM") == "" {
+	switch os.Getenv("RUN_PLATFORM") {
+	case "":
 		os.Exit(plane.Main(m))
+	case "sweep": // which ends it
+	default:
+		go func() { // stdin is closed if the test dies
+			_, _ = io.Copy(io.Discard, os.Stdin)
+			os.Exit(1)
+		}()
 	}
-	go func() { // stdin is closed if the test dies
-		_, _ = io.Copy(io.Discard, os.Stdin)
-		os.Exit(1)
-	}()
 	main()
 }
 

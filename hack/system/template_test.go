@@ -33,9 +33,13 @@ func TestTemplate(t *testing.T) {
 	run("./update-codegen.sh")
 	run("env", "CI=true", "go", "test", "-vet=off", "./...")
 
+	// A sweep needs no file of Steadwatch at run time. The examples' own tests play the other scenarios.
+	run("go", "mod", "vendor")
+	run("go", "test", "-vet=off", "-trimpath", "-tags=long", "-run=TestSweepCronJob", ".")
+
 	// The command that gets the control plane works from the new module, with an empty cache of binaries.
 	run("sh", "-c", `GOCACHE=$(go env GOCACHE) XDG_CACHE_HOME=$0 KUBEBUILDER_ASSETS= \
-		go run github.com/steadwatch/steadwatch/cmd/controlplane build etcd`, t.TempDir())
+		go run -mod=readonly github.com/steadwatch/steadwatch/cmd/controlplane build etcd`, t.TempDir())
 }
 
 // copyAsDownloaded copies a module as its zip file has it: without nested modules, and without executable files.

@@ -1,0 +1,169 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	strictjson "sigs.k8s.io/json"
+	"sigs.k8s.io/yaml"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
+)
+
+// scenarioFile is a sweep.Scenario in YAML. Paths are relative to the file.
+type scenarioFile struct {
+	Controller  program  `json:"controller"`
+	Actor       *program `json:"actor"`
+	CRDs        []string `json:"crds"`
+	Steps       []step   `json:"steps"`
+	ClusterWide bool     `json:"clusterWide"`
+	Ignore      []string `json:"ignore"`
+	Settle      string   `json:"settle"`
+	Patience    string   `json:"patience"`
+	References  int      `json:"references"`
+	Parallel    int      `json:"parallel"`
+}
+
+type program struct {
+	Command []string          `json:"command"`
+	Env     map[string]string `json:"env"`
+}
+
+// step has an object, the name of a file, or a list of those where sweep.Step has YAML.
+type step struct {
+	Apply       any                        `json:"apply"`
+	Patch       any                        `json:"patch"`
+	Delete      any                        `json:"delete"`
+	Propagation metav1.DeletionPropagation `json:"propagation"`
+	Want        any                        `json:"want"`
+	Gone        any                        `json:"gone"`
+	NoFaults    bool                       `json:"noFaults"`
+}
+
+func readScenario(path string) (s sweep.Scenario, _ error) {
+	file, err := decodeFile(path)
+	if err != nil {
+		return s, err
+	}
+	dir, err := filepath.Abs(filepath.Dir(path))
+	if err != nil {
+		return s, err
+	}
+	s = sweep.Scenario{ClusterWide: file.ClusterWide, Ignore: file.Ignore, References: file.References, Parallel: file.Parallel}
+	if s.Controller, err = file.Controller.find(dir); err != nil {
+		return s, fmt.Errorf("controller.command: %w", err)
+	}
+	if file.Actor != nil {
+		if s.Actor, err = file.Actor.find(dir); err != nil {
+			return s, fmt.Errorf("actor.command: %w", err)
+		}
+	}
+	if s.Settle, err = parseDuration(file.Settle); err != nil {
+		return s, fmt.Errorf("settle: %w", err)
+	}
+	if s.Patience, err = parseDuration(file.Patience); err != nil {
+		return s, fmt.Errorf("patience: %w", err)
+	}
+	for _, crd := range file.CRDs {
+		if _, err := os.Stat(resolve(dir, crd)); err != nil {
+			return s, fmt.Errorf("crds: %w", err)
+		}
+		s.CRDs = append(s.CRDs, resolve(dir, crd))
+	}
+	for i, step := range file.Steps {
+		converted, err := step.convert(dir)
+		if err != nil {
+			return s, fmt.Errorf("step %d: %w", i+1, err)
+		}
+		s.Steps = append(s.Steps, converted)
+	}
+	return s, nil
+}
+
+// decodeFile rejects a field that is unknown, or given twice.
+func decodeFile(path string) (file scenarioFile, _ error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return file, errors.Unwrap(err) // the caller names the file
+	}
+	if data, err = yaml.YAMLToJSONStrict(data); err != nil {
+		return file, err
+	}
+	unknown, err := strictjson.UnmarshalStrict(data, &file)
+	if err == nil && len(unknown) > 0 {
+		err = fmt.Errorf("%w: docs/sweep.md lists the fields", unknown[0])
+	}
+	return file, err
+}
+
+// find returns a Controller if the program exists.
+func (p program) find(dir string) (sweep.Controller, error) {
+	if len(p.Command) == 0 {
+		return nil, errors.New("it is missing: want a list such as [./manager, --leader-elect=false]")
+	}
+	if strings.Contains(p.Command[0], "/") {
+		p.Command[0] = resolve(dir, p.Command[0])
+	}
+	if _, err := exec.LookPath(p.Command[0]); err != nil {
+		return nil, err
+	}
+	return sweep.Program{Command: p.Command, Env: p.Env, Dir: dir}.Run, nil
+}
+
+func (s step) convert(dir string) (sweep.Step, error) {
+	var errs []error
+	read := func(value any) string {
+		text, err := toYAML(dir, value)
+		errs = append(errs, err)
+		return text
+	}
+	converted := sweep.Step{
+		Apply: read(s.Apply), Patch: read(s.Patch), Delete: read(s.Delete), Propagation: s.Propagation,
+		Want: read(s.Want), Gone: read(s.Gone), NoFaults: s.NoFaults,
+	}
+	return converted, errors.Join(errs...)
+}
+
+// toYAML returns the documents for an object, the name of a file, or a list of those.
+func toYAML(dir string, value any) (string, error) {
+	switch value := value.(type) {
+	case nil:
+		return "", nil
+	case string:
+		data, err := os.ReadFile(resolve(dir, value))
+		return string(data), err
+	case []any:
+		var documents []string
+		for _, item := range value {
+			document, err := toYAML(dir, item)
+			if err != nil {
+				return "", err
+			}
+			documents = append(documents, document)
+		}
+		return strings.Join(documents, "\n---\n"), nil
+	}
+	data, err := json.Marshal(value)
+	return string(data), err
+}
+
+func parseDuration(text string) (time.Duration, error) {
+	if text == "" {
+		return 0, nil
+	}
+	return time.ParseDuration(text)
+}
+
+func resolve(dir, path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(dir, path)
+}
