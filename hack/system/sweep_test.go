@@ -2,174 +2,180 @@
 
 package system
 
-// The sweep looks for faults that nobody has thought of, with the method of Sieve (Sun et al., OSDI 2022). It plays each
-// scenario once without faults, and then again for each fault and each write of the controller, with that fault right
-// after that write. Such a run differs unless it reaches the same states as the first one, and does no harm on the way.
-//
-// This file has the scenarios and the faults. sweep_run_test.go plays one run, sweep_objects_test.go records and compares
-// its objects, and sweep_history_test.go says what harm is.
-//
-// The garbage collector and the Deployment controller are the real ones. The gateway is simulated, and accepts everything.
+// These tests sweep the real binary: see docs/sweep.md. The garbage collector and the Deployment controller are the real ones. The
+// gateway is simulated, and accepts everything. sweep_invariants_test.go has what must never happen on the way.
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+	gatewayclient "sigs.k8s.io/gateway-api/pkg/client/clientset/versioned"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
 )
 
-// sweepScenario is what a user does to one WebApp or ApplicationRoute, the owner.
-type sweepScenario struct {
-	name  string
-	kinds sweepKinds
-	setup []sweepStep // without faults
-	swept sweepStep   // faults follow each write that this step causes
-	then  []sweepStep // under the fault or after it
+type sweepSteps = []sweep.Step
 
-	bug interceptor // if set, it changes the requests of the controller
+// only returns a scenario with faults in one step. They may last through the next one.
+func only(setup sweepSteps, swept sweep.Step, then ...sweep.Step) sweepSteps {
+	steps := slices.Concat(setup, sweepSteps{swept}, then)
+	for i := range steps {
+		steps[i].NoFaults = i != len(setup)
+	}
+	return steps
 }
 
-// sweepStep is something that the user does.
-type sweepStep struct {
-	what    string
-	creates bool // the owner, so the previous one has to be gone
-	do      func(*fixture)
+const wantReady = `status: {conditions: [{type: Ready, status: "True"}]}`
+
+func appScenarios() map[string]sweepSteps {
+	app := func(fields string) string {
+		return "{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, metadata: {name: web}, " + fields + "}"
+	}
+	patch := func(spec string) sweep.Step { return sweep.Step{Patch: app("spec: " + spec), Want: app(wantReady)} }
+	config := sweep.Step{Apply: "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}}"}
+	editConfig := sweep.Step{Patch: "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {a: b}}", Want: app(wantReady)}
+	create := sweep.Step{Apply: app(`spec: {image: "web:1", replicas: 1, configRef: web, drainTimeout: 1h}`), Want: app(wantReady)}
+	remove := sweep.Step{Delete: app(""), Gone: app("") + "\n---\n{apiVersion: apps/v1, kind: Deployment}"}
+	orphan := sweep.Step{Delete: app(""), Propagation: metav1.DeletePropagationOrphan, Gone: app("")}
+	newImage, oldImage, scale := patch(`{image: "web:2"}`), patch(`{image: "web:1"}`), patch(`{replicas: 2}`)
+
+	return map[string]sweepSteps{
+		"create": only(sweepSteps{config}, create, remove),
+		"config": only(sweepSteps{config, create}, editConfig, scale),
+		"image":  only(sweepSteps{config, create}, newImage, oldImage),
+		"scale":  only(sweepSteps{config, create}, scale, orphan, create),
+		"delete": only(sweepSteps{config, create}, remove, create),
+		"orphan": only(sweepSteps{config, create}, orphan, create),
+		"adopt":  only(sweepSteps{config, create, orphan}, create, editConfig),
+	}
 }
 
-func appScenarios() []sweepScenario {
-	type steps = []sweepStep
-	patch := func(spec string) sweepStep {
-		return sweepStep{what: "patches the WebApp with " + spec, do: func(f *fixture) { f.patchApp(spec) }}
+func routeScenarios() map[string]sweepSteps {
+	route := func(fields string) string {
+		return "{apiVersion: networking.tejo.dev/v1alpha1, kind: ApplicationRoute, metadata: {name: web}, " + fields + "}"
 	}
-	deleteWith := func(policy metav1.DeletionPropagation) sweepStep {
-		return sweepStep{what: "deletes the WebApp with the policy " + string(policy), do: func(f *fixture) {
-			f.must(f.apps.Delete(f.Context(), "web", metav1.DeleteOptions{PropagationPolicy: &policy}))
-		}}
+	patch := func(spec string) sweep.Step { return sweep.Step{Patch: route("spec: " + spec), Want: route(wantReady)} }
+	dependencies := sweep.Step{Apply: `
+{apiVersion: v1, kind: Service, metadata: {name: shop}, spec: {ports: [{port: 80}]}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: canary}, spec: {ports: [{port: 81}]}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: tls}}`}
+	const spec = "spec: {hostnames: [shop.example.com], backends: [{service: shop, port: 80}]}"
+	create := sweep.Step{Apply: route(spec), Want: route(wantReady)}
+	remove := sweep.Step{Delete: route(""), Gone: "{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute}"}
+	addTLS, dropTLS, newBackend := patch("{tlsSecret: tls}"), patch("{tlsSecret: null}"), patch("{backends: [{service: canary, port: 81}]}")
+
+	return map[string]sweepSteps{
+		"create":   only(sweepSteps{dependencies}, create, addTLS),
+		"add-tls":  only(sweepSteps{dependencies, create}, addTLS, dropTLS),
+		"drop-tls": only(sweepSteps{dependencies, create, addTLS}, dropTLS, addTLS),
+		"backend":  only(sweepSteps{dependencies, create}, newBackend, remove),
+		"delete":   only(sweepSteps{dependencies, create, addTLS}, remove, create),
 	}
-	create := sweepStep{what: "creates the WebApp", creates: true, do: func(f *fixture) {
-		f.createApp(drainForAnHour, func(s *v1alpha1.WebAppSpec) { s.Replicas, s.ConfigRef = new(int32(1)), "web" })
+}
+
+// newSweep starts a control plane, and returns a scenario that lacks only its steps.
+func newSweep(t *testing.T) sweep.Scenario {
+	control := controlplane.ForTest(t, controlplane.Config{Full: true, CRDs: append(gatewayCRDs(t), "../../manifests/crd")})
+	createGateway(t, control, "public")
+	program := sweep.Program{Command: []string{
+		built(t, controllerProgram), "--namespaces=$NAMESPACE", "--leader-election-namespace=$NAMESPACE", "--tls-secrets",
+		"--default-gateway=gateways/public", "--health-probe-bind-address=", "--metrics-bind-address=", "--debug-bind-address=",
 	}}
-	editConfig := sweepStep{what: "edits the ConfigMap", do: func(f *fixture) {
-		_, err := f.configMaps().Patch(f.Context(), "web", types.MergePatchType, []byte(`{"data": {"a": "b"}}`), metav1.PatchOptions{})
-		f.must(err)
-	}}
-	newImage, oldImage, scale := patch(`{"image": "web:2"}`), patch(`{"image": "web:1"}`), patch(`{"replicas": 2}`)
-	remove, orphan := deleteWith(metav1.DeletePropagationBackground), deleteWith(metav1.DeletePropagationOrphan)
-
-	return []sweepScenario{
-		{name: "app-create", kinds: appKinds, swept: create, then: steps{remove}},
-		{name: "app-config", kinds: appKinds, setup: steps{create}, swept: editConfig, then: steps{scale}},
-		{name: "app-image", kinds: appKinds, setup: steps{create}, swept: newImage, then: steps{oldImage}},
-		{name: "app-scale", kinds: appKinds, setup: steps{create}, swept: scale, then: steps{orphan, create}},
-		{name: "app-delete", kinds: appKinds, setup: steps{create}, swept: remove, then: steps{create}},
-		{name: "app-orphan", kinds: appKinds, setup: steps{create}, swept: orphan, then: steps{create}},
-		{name: "app-adopt", kinds: appKinds, setup: steps{create, orphan}, swept: create, then: steps{editConfig}},
-	}
-}
-
-func routeScenarios() []sweepScenario {
-	type steps = []sweepStep
-	patch := func(spec string) sweepStep {
-		return sweepStep{what: "patches the route with " + spec, do: func(f *fixture) { f.patchRoute(spec) }}
-	}
-	create := sweepStep{what: "creates the route", creates: true, do: func(f *fixture) { f.createRoute("web", "", "shop") }}
-	remove := sweepStep{what: "deletes the route", do: func(f *fixture) {
-		f.must(f.applicationRoutes().Delete(f.Context(), "web", metav1.DeleteOptions{}))
-	}}
-	addTLS, dropTLS := patch(`{"tlsSecret": "tls"}`), patch(`{"tlsSecret": null}`)
-	newBackend := patch(`{"backends": [{"service": "canary", "port": 81}]}`)
-
-	return []sweepScenario{
-		{name: "route-create", kinds: routeKinds, swept: create, then: steps{addTLS}},
-		{name: "route-add-tls", kinds: routeKinds, setup: steps{create}, swept: addTLS, then: steps{dropTLS}},
-		{name: "route-drop-tls", kinds: routeKinds, setup: steps{create, addTLS}, swept: dropTLS, then: steps{addTLS}},
-		{name: "route-backend", kinds: routeKinds, setup: steps{create}, swept: newBackend, then: steps{remove}},
-		{name: "route-delete", kinds: routeKinds, setup: steps{create, addTLS}, swept: remove, then: steps{create}},
-	}
-}
-
-// sweepFault is what happens when the API server has applied the k-th write, and the controller awaits the response.
-// With k=0 it happens before the swept step.
-type sweepFault struct {
-	name string
-
-	crash      bool // the controller ends, and another one starts with new caches
-	lose       bool // the response
-	holdOwner  bool // the watch of the owner delivers nothing
-	holdOthers bool // nor do all other watches
-	lasts      bool // while the user takes the remaining steps; otherwise it ends at once
-}
-
-var sweepFaults = []sweepFault{
-	{name: "crash", crash: true},
-	{name: "lost", lose: true},
-	{name: "down", crash: true, lasts: true},
-	{name: "held", holdOwner: true, holdOthers: true, lasts: true},
-	{name: "stale-owner", holdOwner: true, lasts: true},
-	{name: "lost-stale", lose: true, holdOthers: true, lasts: true},
-}
-
-// firstK is 0 if the fault means something without a write.
-func (f sweepFault) firstK() int {
-	if f.lasts && !f.lose {
-		return 0
-	}
-	return 1
+	const patience = 40 * time.Second // the longest backoff is 30 seconds
+	return sweep.Scenario{ControlPlane: control, Controller: program.Run, Invariant: checkInvariants, Patience: patience}
 }
 
 func TestSweep(t *testing.T) {
-	control := newSweepCluster(t)
-	var runs, faultless, differing atomic.Int32
-	t.Cleanup(func() {
-		t.Logf("%d runs, of which %d differ. %d had fewer than k writes, and hence no fault.",
-			runs.Load(), differing.Load(), faultless.Load())
-	})
-	for _, scenario := range slices.Concat(appScenarios(), routeScenarios()) {
-		t.Run(scenario.name, func(t *testing.T) {
-			t.Parallel()
-			sweep(t, control, scenario, sweepFaults, func(r *sweepRun) {
-				runs.Add(1)
-				if len(r.differences) > 0 || r.Failed() {
-					r.Error(r.report())
-					differing.Add(1)
-				} else if !r.struck { // the number of status updates varies
-					faultless.Add(1)
-				}
-			})
-		})
+	scenario := newSweep(t)
+	for name, steps := range appScenarios() {
+		scenario.Steps = steps
+		t.Run("app-"+name, func(t *testing.T) { sweep.Test(t, scenario) })
 	}
+	for name, steps := range routeScenarios() {
+		scenario.Steps, scenario.Actor = steps, acceptEverything
+		t.Run("route-"+name, func(t *testing.T) { sweep.Test(t, scenario) })
+	}
+}
+
+// acceptEverything plays a gateway. An update fails if its object has changed since, and then there is another event.
+func acceptEverything(ctx context.Context, config *rest.Config) error {
+	client := gatewayclient.NewForConfigOrDie(config)
+	accept := func(o any) {
+		switch o := o.(type) {
+		case *gatewayv1.ListenerSet:
+			if set := o.DeepCopy(); !listenerSetAccepted(set) {
+				set.Status.Conditions = parseConditions(set.Generation, accepted)
+				_, _ = client.GatewayV1().ListenerSets(set.Namespace).UpdateStatus(ctx, set, metav1.UpdateOptions{})
+			}
+		case *gatewayv1.HTTPRoute:
+			if route := o.DeepCopy(); !httpRouteAccepted(route) {
+				route.Status.Parents = []gatewayv1.RouteParentStatus{{
+					ControllerName: "example.com/gateway",
+					ParentRef:      route.Spec.ParentRefs[0],
+					Conditions:     parseConditions(route.Generation, accepted),
+				}}
+				_, _ = client.GatewayV1().HTTPRoutes(route.Namespace).UpdateStatus(ctx, route, metav1.UpdateOptions{})
+			}
+		}
+	}
+	watched := map[string]runtime.Object{"listenersets": &gatewayv1.ListenerSet{}, "httproutes": &gatewayv1.HTTPRoute{}}
+	for resource, object := range watched {
+		_, informer := cache.NewInformerWithOptions(cache.InformerOptions{
+			ListerWatcher: cache.NewListWatchFromClient(client.GatewayV1().RESTClient(), resource, "", fields.Everything()),
+			ObjectType:    object,
+			Handler:       cache.ResourceEventHandlerFuncs{AddFunc: accept, UpdateFunc: func(_, o any) { accept(o) }},
+		})
+		go informer.RunWithContext(ctx)
+	}
+	<-ctx.Done()
+	return nil
 }
 
 // A controller that adds its finalizer after the children passes every test without faults. If it is down in between, a
 // WebApp can be deleted without a drain.
 func TestSweepFindsLateFinalizer(t *testing.T) {
-	control := newSweepCluster(t)
-	scenarios := appScenarios()
-	scenario := scenarios[slices.IndexFunc(scenarios, func(s sweepScenario) bool { return s.name == "app-create" })]
-	scenario.bug = dropFinalizerBeforeDeployment
-	down := sweepFault{name: "down", crash: true, lasts: true}
-
-	var found atomic.Bool
-	t.Cleanup(func() {
-		if !found.Load() {
-			t.Errorf("got no run with the difference %q, want one", goneBeforePods)
+	scenario := newSweep(t)
+	correct := scenario.Controller
+	scenario.Steps = appScenarios()["create"]
+	scenario.Controller = func(ctx context.Context, config *rest.Config) error {
+		config.Wrap(interceptor(dropFinalizerBeforeDeployment).wrap)
+		proxy, err := faultproxy.Start(config)
+		if err != nil {
+			return err
 		}
-	})
-	sweep(t, control, scenario, []sweepFault{down}, func(r *sweepRun) {
-		if slices.Contains(r.differences, goneBeforePods) {
-			r.Log(r.report())
-			found.Store(true)
-		}
-	})
+		defer proxy.Close()
+		return correct(ctx, proxy.Config())
+	}
+	report, err := sweep.Run(t.Context(), scenario, sweep.Options{Only: regexp.MustCompile("down")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Log(report)
+	if err := contains(report.String(), goneBeforePods, "FAULT: "); err != nil {
+		t.Error(err)
+	}
 }
 
 // dropFinalizerBeforeDeployment empties the patches of a WebApp until it has a Deployment. The next reconcile then adds the
@@ -194,31 +200,39 @@ func dropFinalizerBeforeDeployment(r *http.Request, next http.RoundTripper) (*ht
 	return next.RoundTrip(r)
 }
 
-// newSweepCluster starts a control plane. Its garbage collector takes up to 30 seconds to discover the CRDs, which the
-// first runs wait for.
-func newSweepCluster(t *testing.T) *controlplane.ControlPlane {
-	control := controlplane.ForTest(t, controlplane.Config{Full: true})
-	installCRDs(t, control)
-	if err := control.ApplyFile(t.Context(), "../../manifests/crd"); err != nil { // with the real schema of routes
-		t.Fatal(err)
+// The reader of docs/sweep.md gets the report that it shows, and none after its fix.
+func TestSweepGuide(t *testing.T) {
+	guide := read(t, "../../docs/sweep.md")
+	block := func(language string) string {
+		return regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(guide)[1]
 	}
-	return control
-}
-
-// sweep plays a scenario without faults, and then in a parallel subtest for each fault and write. It passes those runs to judge.
-func sweep(t *testing.T, control *controlplane.ControlPlane, scenario sweepScenario, faults []sweepFault, judge func(*sweepRun)) {
-	reference := &sweepRun{fixture: newFixture(t, control), scenario: scenario, fault: sweepFault{name: "none"}}
-	if reference.play(); len(reference.differences) > 0 {
-		t.Fatal(reference.report())
+	if got, want := block("yaml"), read(t, "../../docs/examples/issuer/scenario.yaml"); got != want {
+		t.Errorf("got the scenario\n%s\nwant that of the example:\n%s", got, want)
 	}
-	for _, fault := range faults {
-		for k := fault.firstK(); k <= reference.sweptWrites; k++ {
-			t.Run(fmt.Sprintf("%s/k=%d", fault.name, k), func(t *testing.T) {
-				t.Parallel()
-				r := &sweepRun{fixture: newFixture(t, control), scenario: scenario, fault: fault, k: k, reference: reference}
-				defer judge(r) // also if the run ends its test
-				r.play()
-			})
+	paste := func(goFlags string, wantExitCode int, want string) {
+		t.Helper()
+		command := exec.Command("hack/goenv.sh", "sh", "-ec", block("sh"))
+		command.Dir, command.Env = "../..", append(os.Environ(), "GOFLAGS="+goFlags)
+		output, _ := command.CombinedOutput() // the exit code follows
+		if err := errors.Join(equal(command.ProcessState.ExitCode(), wantExitCode), contains(string(output), want)); err != nil {
+			t.Error(err)
 		}
 	}
+	paste("", 1, block("text"))
+
+	source, err := filepath.Abs("../../docs/examples/issuer/main.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	side := func(keep, drop string) string {
+		return regexp.MustCompile(`(?m)^[`+drop+`].*\n|^[`+keep+`]`).ReplaceAllString(block("diff"), "")
+	}
+	fixed, overlay := filepath.Join(t.TempDir(), "main.go"), filepath.Join(t.TempDir(), "overlay.json")
+	if err := errors.Join(
+		os.WriteFile(fixed, []byte(strings.Replace(read(t, source), side("-", "+"), side("+", "-"), 1)), 0o600),
+		os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, source, fixed), 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+	paste("-overlay="+overlay, 0, "\n0 of ")
 }

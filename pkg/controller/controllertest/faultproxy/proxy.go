@@ -45,10 +45,6 @@ type Proxy struct {
 	connections map[net.Conn]bool // that are open
 	watches     map[*watch]bool   // that are open
 	counts      Counts
-	afterWrite  func(*http.Request) (lose bool)
-
-	// writing is locked for reading by each write until afterWrite has returned. A watch locks it to wait for those.
-	writing sync.RWMutex
 }
 
 // Counts has the numbers of requests and connections that a proxy has received since its start.
@@ -72,7 +68,8 @@ func connectionOf(r *http.Request) *connection {
 // discard silences net/http, which would log every fault that a test causes.
 var discard = log.New(io.Discard, "", 0)
 
-// Start starts a proxy for the API server and the user of config. It runs until Close.
+// Start starts a proxy for the API server and the user of config. It runs until Close. A wrapper of config's transport sees
+// each request that the rules let pass.
 func Start(config *rest.Config) (*Proxy, error) {
 	port, err := controlplane.FreePort() // which stays free between Close and Up
 	if err != nil {
@@ -199,17 +196,6 @@ func (p *Proxy) OpenConnections() int {
 	return len(p.connections)
 }
 
-// AfterWrite sets a hook that is called for each request other than a GET that the API server has answered with success,
-// before the client has the response. If the hook returns true, the client gets a reset instead. Calls can be concurrent.
-//
-// From the start of a write until the hook has returned, watches deliver nothing. So a rule that the hook adds also holds
-// back the event of that very write.
-func (p *Proxy) AfterWrite(hook func(*http.Request) (lose bool)) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.afterWrite = hook
-}
-
 // errReset makes serve abort a request without a response.
 var errReset = errors.New("reset")
 
@@ -243,31 +229,17 @@ func (p *Proxy) roundTrip(r *http.Request) (*http.Response, error) {
 	}
 	failure := firstFailure(rules)
 	if failure == nil {
-		return p.send(r)
+		return send(r)
 	}
 	if failure.Applied {
-		if response, err := p.send(r); err == nil {
+		if response, err := send(r); err == nil {
 			response.Body.Close()
 		}
 	}
 	return failure.response()
 }
 
-// send passes a request on to the API server, and calls the hook.
-func (p *Proxy) send(r *http.Request) (*http.Response, error) {
-	transport := connectionOf(r).backend.transport
-	p.mu.Lock()
-	hook := p.afterWrite
-	p.mu.Unlock()
-	if hook == nil || r.Method == http.MethodGet {
-		return transport.RoundTrip(r)
-	}
-	p.writing.RLock()
-	defer p.writing.RUnlock()
-	response, err := transport.RoundTrip(r)
-	if err == nil && response.StatusCode < http.StatusMultipleChoices && hook(r) {
-		response.Body.Close()
-		return nil, errReset
-	}
-	return response, err
+// send passes a request on to the API server of its connection.
+func send(r *http.Request) (*http.Response, error) {
+	return connectionOf(r).backend.transport.RoundTrip(r)
 }

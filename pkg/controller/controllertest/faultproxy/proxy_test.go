@@ -223,28 +223,6 @@ func TestEndAndExpireWatches(t *testing.T) {
 	}
 }
 
-func TestAfterWrite(t *testing.T) {
-	f := newFixture(t)
-	f.create("a")
-	events := f.open()
-	f.expect(events, "a")
-	lifts := make(chan func(), 2)
-	f.AfterWrite(func(*http.Request) bool {
-		time.Sleep(100 * time.Millisecond) // for the event to overtake the response, if it could
-		lifts <- f.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true})
-		return true
-	})
-	if err := f.tryCreate("a"); !apierrors.IsAlreadyExists(err) {
-		t.Errorf("a write that is refused: got %v, want AlreadyExists", err)
-	}
-	if err := f.tryCreate("b"); err == nil {
-		t.Error("got a response, want it lost")
-	}
-	f.expect(events, "silence")
-	(<-lifts)()
-	f.expect(events, "b")
-}
-
 func TestConnectionsStayWithTheirServer(t *testing.T) {
 	f := newFixture(t)
 	events := f.open()

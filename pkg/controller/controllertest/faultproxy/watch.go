@@ -70,7 +70,7 @@ func (p *Proxy) watch(r *http.Request) (*http.Response, error) {
 		return failure.response()
 	}
 	r.Header.Del("Accept-Encoding") // so that the transport decompresses
-	response, err := p.send(r)
+	response, err := send(r)
 	if err != nil || response.StatusCode != http.StatusOK {
 		return response, err
 	}
@@ -115,7 +115,7 @@ func (p *Proxy) deliver(w *watch, client io.WriteCloser) {
 		case <-ctx.Done():
 			return
 		}
-		if err := delay(ctx, p.rulesAfterWrites(w), e.arrived); err != nil {
+		if err := delay(ctx, p.rulesOf(w), e.arrived); err != nil {
 			return // the client has gone
 		}
 		if e.data == nil {
@@ -127,11 +127,7 @@ func (p *Proxy) deliver(w *watch, client io.WriteCloser) {
 	}
 }
 
-// rulesAfterWrites returns the rules of a watch once the hook of each write in progress has returned. One of those writes
-// may have caused the next event, and its hook may add a rule for that.
-func (p *Proxy) rulesAfterWrites(w *watch) []*rule {
-	p.writing.Lock()
-	defer p.writing.Unlock()
+func (p *Proxy) rulesOf(w *watch) []*rule {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return w.rules

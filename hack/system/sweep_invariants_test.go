@@ -5,47 +5,63 @@ package system
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
-	"k8s.io/apimachinery/pkg/api/equality"
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
 )
 
 const goneBeforePods = "the WebApp is gone before its pods"
 
-// checkHistory finds the harm that a correct final state hides: a change that must never happen, or more churn than
-// without faults.
-func (r *sweepRun) checkHistory() {
-	r.churn = map[string]int{}
-	before := sweepObjects{}
-	for _, e := range r.recorder.history() {
-		after := before.after(e)
-		for _, check := range []func(before, after sweepObjects) error{checkDrain, checkReady, checkListenerSet} {
-			if err := check(before, after); err != nil {
-				r.differ("%v", err)
-			}
-		}
-		switch old, current := before.deployment(), after.deployment(); {
-		case e.change != watch.Modified:
-			r.churn[e.resource+" "+strings.ToLower(string(e.change))]++
-		case old != nil && !equality.Semantic.DeepEqual(old.Spec.Template, current.Spec.Template):
-			r.churn["pods replaced"]++
-		}
-		before = after
+// checkInvariants finds the harm that a correct final state hides.
+func checkInvariants(before, after sweep.Objects) error {
+	b, a := sweepObjects{before}, sweepObjects{after}
+	return errors.Join(checkDrain(b, a), checkReady(b, a), checkListenerSet(b, a))
+}
+
+// sweepObjects are an owner and its children at one time. Its methods return nil if there is no such object.
+type sweepObjects struct{ sweep.Objects }
+
+func (s sweepObjects) app() *v1alpha1.WebApp { return typed[v1alpha1.WebApp](s.Get("WebApp", "web")) }
+func (s sweepObjects) deployment() *appsv1.Deployment {
+	return typed[appsv1.Deployment](s.Get("Deployment", "web"))
+}
+func (s sweepObjects) route() *networking.ApplicationRoute {
+	return typed[networking.ApplicationRoute](s.Get("ApplicationRoute", "web"))
+}
+func (s sweepObjects) httpRoute() *gatewayv1.HTTPRoute {
+	return typed[gatewayv1.HTTPRoute](s.Get("HTTPRoute", "web"))
+}
+func (s sweepObjects) listenerSet() *gatewayv1.ListenerSet {
+	return typed[gatewayv1.ListenerSet](s.Get("ListenerSet", "web"))
+}
+
+func typed[T any](o *unstructured.Unstructured) *T {
+	if o == nil {
+		return nil
 	}
-	if r.reference == nil {
-		return
+	result := new(T)
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, result); err != nil {
+		panic(err)
 	}
-	for _, what := range slices.Sorted(maps.Keys(r.churn)) {
-		if got, want := r.churn[what], r.reference.churn[what]; got > want {
-			r.differ("%s: got %d times, want at most %d, as without faults", what, got, want)
-		}
+	return result
+}
+
+// isReady reports whether the WebApp or ApplicationRoute claims to be Ready for its latest spec.
+func (s sweepObjects) isReady() bool {
+	if app := s.app(); app != nil {
+		return isTrueFor(app, app.Status.Conditions, "Ready")
 	}
+	route := s.route()
+	return route != nil && isTrueFor(route, route.Status.Conditions, "Ready")
 }
 
 // checkDrain requires that a WebApp outlives the pods that it owns.
@@ -78,8 +94,7 @@ func attachedToListenerSet(route *gatewayv1.HTTPRoute) bool {
 
 // checkReady requires that an owner becomes Ready only when its spec is in effect.
 func checkReady(before, after sweepObjects) error {
-	_, wasReady := before.owner()
-	if _, ready := after.owner(); !ready || wasReady {
+	if !after.isReady() || before.isReady() {
 		return nil
 	}
 	if after.app() != nil {
@@ -116,4 +131,23 @@ func routeInEffect(s sweepObjects) error {
 			toJSON(httpRoute.Spec), httpRouteAccepted(httpRoute), toJSON(route.Spec))
 	}
 	return nil
+}
+
+func deploymentRolledOut(d *appsv1.Deployment) bool {
+	want, s := *d.Spec.Replicas, d.Status
+	return s.ObservedGeneration == d.Generation && s.Replicas == want && s.UpdatedReplicas == want && s.AvailableReplicas == want
+}
+
+func httpRouteAccepted(route *gatewayv1.HTTPRoute) bool {
+	return len(route.Status.Parents) > 0 && isTrueFor(route, route.Status.Parents[0].Conditions, "Accepted")
+}
+
+func listenerSetAccepted(set *gatewayv1.ListenerSet) bool {
+	return isTrueFor(set, set.Status.Conditions, "Accepted")
+}
+
+// isTrueFor reports whether a condition is true for the latest generation of o.
+func isTrueFor(o metav1.Object, conditions []metav1.Condition, conditionType string) bool {
+	c := meta.FindStatusCondition(conditions, conditionType)
+	return c != nil && c.Status == metav1.ConditionTrue && c.ObservedGeneration == o.GetGeneration()
 }
