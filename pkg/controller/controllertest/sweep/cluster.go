@@ -3,6 +3,7 @@ package sweep
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -31,9 +32,10 @@ type objectKey struct {
 
 // cluster is the sweep's own access to the API server, without faults.
 type cluster struct {
-	config *rest.Config
-	client dynamic.Interface
-	mapper *restmapper.DeferredDiscoveryRESTMapper
+	config    *rest.Config
+	client    dynamic.Interface
+	discovery discovery.CachedDiscoveryInterface // the mapper resets it
+	mapper    *restmapper.DeferredDiscoveryRESTMapper
 }
 
 func newCluster(config *rest.Config) (*cluster, error) {
@@ -46,7 +48,8 @@ func newCluster(config *rest.Config) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &cluster{config, client, restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(discoveryClient))}, nil
+	cached := memory.NewMemCacheClient(discoveryClient)
+	return &cluster{config, client, cached, restmapper.NewDeferredDiscoveryRESTMapper(cached)}, nil
 }
 
 func (c *cluster) clientFor(key objectKey) dynamic.ResourceInterface {
@@ -80,6 +83,12 @@ func (c *cluster) isNamespaced(resource schema.GroupVersionResource) bool {
 	}
 	mapping, err := c.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	return err == nil && mapping.Scope.Name() == meta.RESTScopeNameNamespace
+}
+
+func (c *cluster) hasStatusSubresource(resource schema.GroupVersionResource) bool {
+	list, err := c.discovery.ServerResourcesForGroupVersion(resource.GroupVersion().String())
+	isStatus := func(r metav1.APIResource) bool { return r.Name == resource.Resource+"/status" }
+	return err == nil && slices.ContainsFunc(list.APIResources, isStatus)
 }
 
 // get returns nil if there is no such object.

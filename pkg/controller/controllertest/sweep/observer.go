@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
@@ -24,7 +23,9 @@ import (
 type observer struct {
 	run *run
 
-	writing sync.Mutex  // passes on one write at a time, so that a crash has one place among them
+	writing     sync.Mutex // passes on one write at a time, so that a crash has one place among them
+	strikeAfter *writeID   // nil unless the fault is waiting for that write; guarded by writing
+
 	leasing sync.Mutex  // is held while a Lease is created, which must not wait for those
 	leases  []objectKey // that the latest instance has created; guarded by leasing
 
@@ -130,15 +131,16 @@ func (o *observer) write(i *instance, r *http.Request, t target, next http.Round
 	}
 	// The event of a write can overtake its response, so watches have to be late before it is known whether this is that write.
 	catchUp := func() {}
-	if fault.late != "" && fault.after != nil && fault.after.resource == t.resourceName() && !run.faultState.struck() {
+	if fault.late != "" && o.strikeAfter != nil && o.strikeAfter.resource == t.resourceName() {
 		catchUp = holdWatches(i.proxy, fault.late)
 	}
 	response, id, err := o.forwardWrite(r.WithContext(run.ctx), t, next) // a crash must not leave it open whether it is stored
-	if err != nil || fault.after == nil || id != *fault.after {
+	if err != nil || o.strikeAfter == nil || id != *o.strikeAfter {
 		catchUp()
 		return response, err
 	}
 
+	o.strikeAfter = nil
 	if fault.late == "" {
 		catchUp = nil
 	}
@@ -151,6 +153,13 @@ func (o *observer) write(i *instance, r *http.Request, t target, next http.Round
 		return timeoutResponse(), nil
 	}
 	return response, nil
+}
+
+// cancelFault keeps the fault from striking, unless it has already.
+func (o *observer) cancelFault() {
+	o.writing.Lock()
+	defer o.writing.Unlock()
+	o.strikeAfter = nil
 }
 
 // holdWatches makes the watches of a resource late, or those of allResources. Leader election goes on.
@@ -224,15 +233,17 @@ func (o *observer) classify(method string, t target, before, after *unstructured
 	case before == nil:
 		w.verb, w.stored = "create", after
 	default:
-		if w.fields = changedFields(before, after); len(w.fields) == 0 {
+		w.fields = changedFields(before, after)
+		isOfStatus := func(path string) bool { return strings.HasPrefix(path, ".status") }
+		if t.subresource != "status" && o.run.cluster.hasStatusSubresource(t.resource) { // then another writer has come in between
+			w.fields = slices.DeleteFunc(w.fields, isOfStatus)
+		}
+		if len(w.fields) == 0 {
 			return w, false
 		}
 		w.verb, w.stored = "update", after
 		w.isRollout = !reflect.DeepEqual(podTemplate(before), podTemplate(after))
-		// Built-in kinds have a status subresource. If theirs has changed otherwise, another writer has come in between.
-		isCustom := !scheme.Scheme.Recognizes(after.GroupVersionKind())
-		w.isOfStatus = t.subresource == "status" ||
-			isCustom && slices.ContainsFunc(w.fields, func(path string) bool { return strings.HasPrefix(path, ".status") })
+		w.isOfStatus = slices.ContainsFunc(w.fields, isOfStatus)
 	}
 	w.object = nameOf(w.stored, o.run.namespace)
 	return w, true

@@ -72,7 +72,7 @@ func (s *sweep) play(ctx context.Context, f fault, afterSkip map[int]outcome) (*
 	}
 	logger := textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(&r.log)))
 	r.ctx, r.fail = context.WithCancelCause(klog.NewContext(context.WithValue(ctx, runKey{}, r), logger))
-	r.observer = &observer{run: r, read: sets.New[string](), watched: sets.New[string]()}
+	r.observer = &observer{run: r, strikeAfter: f.after, read: sets.New[string](), watched: sets.New[string]()}
 	r.recorder = &recorder{
 		ctx: r.ctx, cluster: s.cluster, onChange: r.onChange, fail: r.fail,
 		watched: map[schema.GroupResource]bool{}, included: map[objectID]bool{},
@@ -291,6 +291,7 @@ func (r *run) takeStepUntilFault(n int) error {
 		isAtRest := f.restart && r.activity.silence() >= moment || r.activity.silence() >= r.Settle
 		return r.faultState.struck() || isAtRest && len(r.reference.compareState(n, r.currentState())) == 0, nil
 	})
+	r.observer.cancelFault()
 	switch {
 	case err != nil:
 		return err
