@@ -75,7 +75,11 @@ func routeScenarios() map[string]sweepSteps {
 		return "{apiVersion: networking.tejo.dev/v1alpha1, kind: ApplicationRoute, metadata: {name: web}, " + fields + "}"
 	}
 	patch := func(spec string) sweep.Step { return sweep.Step{Patch: route("spec: " + spec), Want: route(wantReady)} }
-	dependencies := sweep.Step{Apply: `
+	const gateway = "{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: public}, "
+	status := gatewayv1.GatewayStatus{Conditions: parseConditions(1, "Programmed=True")}
+	programmed := sweep.Step{Patch: gateway + "status: " + toJSON(status) + "}"}
+	dependencies := sweep.Step{Apply: gateway + `spec: {gatewayClassName: public, listeners: [{name: http, port: 80, protocol: HTTP}]}}
+---
 {apiVersion: v1, kind: Service, metadata: {name: shop}, spec: {ports: [{port: 80}]}}
 ---
 {apiVersion: v1, kind: Service, metadata: {name: canary}, spec: {ports: [{port: 81}]}}
@@ -87,21 +91,21 @@ func routeScenarios() map[string]sweepSteps {
 	addTLS, dropTLS, newBackend := patch("{tlsSecret: tls}"), patch("{tlsSecret: null}"), patch("{backends: [{service: canary, port: 81}]}")
 
 	return map[string]sweepSteps{
-		"create":   only(sweepSteps{dependencies}, create, addTLS),
-		"add-tls":  only(sweepSteps{dependencies, create}, addTLS, dropTLS),
-		"drop-tls": only(sweepSteps{dependencies, create, addTLS}, dropTLS, addTLS),
-		"backend":  only(sweepSteps{dependencies, create}, newBackend, remove),
-		"delete":   only(sweepSteps{dependencies, create, addTLS}, remove, create),
+		"create":   only(sweepSteps{dependencies, programmed}, create, addTLS),
+		"add-tls":  only(sweepSteps{dependencies, programmed, create}, addTLS, dropTLS),
+		"drop-tls": only(sweepSteps{dependencies, programmed, create, addTLS}, dropTLS, addTLS),
+		"backend":  only(sweepSteps{dependencies, programmed, create}, newBackend, remove),
+		"delete":   only(sweepSteps{dependencies, programmed, create, addTLS}, remove, create),
 	}
 }
 
 // newSweep starts a control plane, and returns a scenario that lacks only its steps.
 func newSweep(t *testing.T) sweep.Scenario {
 	control := controlplane.ForTest(t, controlplane.Config{Full: true, CRDs: append(gatewayCRDs(t), "../../manifests/crd")})
-	createGateway(t, control, "public")
+	createGateway(t, control, "public") // for its GatewayClass; each run has a Gateway of its own
 	program := sweep.Program{Command: []string{
 		built(t, controllerProgram), "--namespaces=$NAMESPACE", "--leader-election-namespace=$NAMESPACE", "--tls-secrets",
-		"--default-gateway=gateways/public", "--health-probe-bind-address=", "--metrics-bind-address=", "--debug-bind-address=",
+		"--default-gateway=$NAMESPACE/public", "--health-probe-bind-address=", "--metrics-bind-address=", "--debug-bind-address=",
 	}}
 	const patience = 40 * time.Second // the longest backoff is 30 seconds
 	return sweep.Scenario{ControlPlane: control, Controller: program.Run, Invariant: checkInvariants, Patience: patience}

@@ -205,14 +205,22 @@ func firstMismatch(path string, pattern, value any) string {
 		items, _ := value.([]any)
 		for i, wanted := range pattern {
 			if !slices.ContainsFunc(items, func(item any) bool { return firstMismatch(path, wanted, item) == "" }) {
-				return fmt.Sprintf("%s has nothing that matches item %d", path, i+1)
+				return fmt.Sprintf("%s lacks item %d: it is %s", path, i+1, toJSON(items))
 			}
 		}
 	default:
 		if pattern != value {
-			got, _ := json.Marshal(value) // it was decoded from JSON
-			return fmt.Sprintf("%s is %s", path, got)
+			return fmt.Sprintf("%s is %s", path, toJSON(value))
 		}
 	}
 	return ""
+}
+
+// toJSON leaves the characters of HTML as they are, so that the data of a Secret can be recognized.
+func toJSON(value any) string {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(value) // it was decoded from JSON
+	return strings.TrimSpace(text.String())
 }
