@@ -36,8 +36,8 @@ import (
 
 type sweepSteps = []sweep.Step
 
-// only returns a scenario with faults in one step. They may last through the next one.
-func only(setup sweepSteps, swept sweep.Step, then ...sweep.Step) sweepSteps {
+// faultsIn returns a scenario with faults in one step. They may last through the next one.
+func faultsIn(setup sweepSteps, swept sweep.Step, then ...sweep.Step) sweepSteps {
 	steps := slices.Concat(setup, sweepSteps{swept}, then)
 	for i := range steps {
 		steps[i].NoFaults = i != len(setup)
@@ -60,13 +60,13 @@ func appScenarios() map[string]sweepSteps {
 	newImage, oldImage, scale := patch(`{image: "web:2"}`), patch(`{image: "web:1"}`), patch(`{replicas: 2}`)
 
 	return map[string]sweepSteps{
-		"create": only(sweepSteps{config}, create, remove),
-		"config": only(sweepSteps{config, create}, editConfig, scale),
-		"image":  only(sweepSteps{config, create}, newImage, oldImage),
-		"scale":  only(sweepSteps{config, create}, scale, orphan, create),
-		"delete": only(sweepSteps{config, create}, remove, create),
-		"orphan": only(sweepSteps{config, create}, orphan, create),
-		"adopt":  only(sweepSteps{config, create, orphan}, create, editConfig),
+		"create": faultsIn(sweepSteps{config}, create, remove),
+		"config": faultsIn(sweepSteps{config, create}, editConfig, scale),
+		"image":  faultsIn(sweepSteps{config, create}, newImage, oldImage),
+		"scale":  faultsIn(sweepSteps{config, create}, scale, orphan, create),
+		"delete": faultsIn(sweepSteps{config, create}, remove, create),
+		"orphan": faultsIn(sweepSteps{config, create}, orphan, create),
+		"adopt":  faultsIn(sweepSteps{config, create, orphan}, create, editConfig),
 	}
 }
 
@@ -91,11 +91,11 @@ func routeScenarios() map[string]sweepSteps {
 	addTLS, dropTLS, newBackend := patch("{tlsSecret: tls}"), patch("{tlsSecret: null}"), patch("{backends: [{service: canary, port: 81}]}")
 
 	return map[string]sweepSteps{
-		"create":   only(sweepSteps{dependencies, programmed}, create, addTLS),
-		"add-tls":  only(sweepSteps{dependencies, programmed, create}, addTLS, dropTLS),
-		"drop-tls": only(sweepSteps{dependencies, programmed, create, addTLS}, dropTLS, addTLS),
-		"backend":  only(sweepSteps{dependencies, programmed, create}, newBackend, remove),
-		"delete":   only(sweepSteps{dependencies, programmed, create, addTLS}, remove, create),
+		"create":   faultsIn(sweepSteps{dependencies, programmed}, create, addTLS),
+		"add-tls":  faultsIn(sweepSteps{dependencies, programmed, create}, addTLS, dropTLS),
+		"drop-tls": faultsIn(sweepSteps{dependencies, programmed, create, addTLS}, dropTLS, addTLS),
+		"backend":  faultsIn(sweepSteps{dependencies, programmed, create}, newBackend, remove),
+		"delete":   faultsIn(sweepSteps{dependencies, programmed, create, addTLS}, remove, create),
 	}
 }
 

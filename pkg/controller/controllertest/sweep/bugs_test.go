@@ -41,7 +41,7 @@ var bugs = map[string]bug{
 	},
 	"delete-handler": {
 		cleanUpInHandler, []sweep.Step{{Apply: spec("")}, {Delete: spec("")}},
-		"step2-down", "Secret/copy: exists, but not without faults",
+		"step2-down", "Secret/copy: exists only in the run with the fault",
 	},
 	"generate-name": {
 		createThenNote,
@@ -62,7 +62,7 @@ var bugs = map[string]bug{
 	},
 	"delete-by-spec": {
 		stopPods, []sweep.Step{{Apply: spec("pods: '2'"), NoFaults: true}, {Patch: spec("pods: '1'")}, {Patch: spec("stopped: 'true'")}},
-		"step2-down-for-two-steps", "Pod/pod-1: exists, but not without faults",
+		"step2-down-for-two-steps", "Pod/pod-1: exists only in the run with the fault",
 	},
 	"roll-at-first-sight": {
 		rollAtFirstSight, []sweep.Step{{Apply: deployment + "\n---\n" + spec("v: '1'")}},

@@ -14,7 +14,7 @@ import (
 
 // Report is the result of a sweep. It hides the data of Secrets, also in other objects and in the log.
 type Report struct {
-	// Runs is the number of runs that were played with a fault.
+	// Runs is the number of runs that were played with a fault, or 1 if there is harm even without faults.
 	Runs int
 	// Causes has an entry of several lines for each cause of harm. Runs in which the same object or field differs count as one cause.
 	Causes []string
@@ -27,7 +27,7 @@ type Report struct {
 func (r *Report) String() string {
 	text := fmt.Sprintf("%d of %d runs show harm.", r.harmed, r.Runs)
 	if r.faultless > 0 {
-		text += fmt.Sprintf(" In %d the fault did not strike, because the controller did without the write.", r.faultless)
+		text += fmt.Sprintf(" In %d the fault did not strike, because the controller did not make that write.", r.faultless)
 	}
 	if r.story != "" {
 		text += "\n" + r.story
@@ -36,7 +36,7 @@ func (r *Report) String() string {
 		text += fmt.Sprintf("\n\nCause %d of %d, %s", i+1, len(r.Causes), cause)
 	}
 	if len(r.Causes) > 0 {
-		text += "\n\nIf this is no bug: raise patience for a controller that retries later, raise references if it also happens\n" +
+		text += "\n\nIf this is not a bug: raise patience for a controller that retries later, raise references if it also happens\n" +
 			"without faults, or ignore the field."
 	}
 	return text
@@ -85,7 +85,7 @@ func (r *run) sharesDifference(other *run) bool {
 	})
 }
 
-// describeCause tells the story of the simplest run.
+// describeCause describes the simplest of the runs that share a cause.
 func describeCause(runs []*run, repeat func(string) string, withLog bool) string {
 	const mostDifferences = 8
 	r := slices.MinFunc(runs, func(a, b *run) int { return cmp.Or(a.harmStep-b.harmStep, a.fault.complexity()-b.fault.complexity()) })
@@ -146,7 +146,7 @@ func (d difference) describe(redact func(string) string) string {
 	case d.text != "":
 		return d.field.String() + ": " + redact(d.text)
 	case d.path == "" && len(d.want) == 0:
-		return d.object + ": exists, but not without faults"
+		return d.object + ": exists only in the run with the fault"
 	case d.path == "" && len(d.got) == 0:
 		return d.object + ": is missing"
 	case d.path == "":

@@ -59,7 +59,7 @@ type runKey struct{}
 
 func runOf(ctx context.Context) *run { return ctx.Value(runKey{}).(*run) }
 
-// play plays a run, and removes what that has created. Harm is no error.
+// play plays a run, and removes what that has created. Harm is not an error.
 func (s *sweep) play(ctx context.Context, f fault, afterSkip map[int]outcome) (*run, error) {
 	r := &run{
 		sweep: s, fault: f, afterSkip: afterSkip, namespace: "sweep-" + rand.String(7),
