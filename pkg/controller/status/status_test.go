@@ -17,6 +17,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/validation"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
@@ -232,6 +234,27 @@ func TestFromErrorIsDegradedOnlyIfAUserMustAct(t *testing.T) {
 				t.Errorf("got state %+v, want %+v", got, want)
 			}
 		})
+	}
+}
+
+func TestMessageOfARejectedObjectStartsWithTheCause(t *testing.T) {
+	for _, test := range []struct {
+		err  error
+		want status.State
+	}{
+		{
+			apierrors.NewInvalid(schema.GroupKind{Group: "apps", Kind: "Deployment"}, "web",
+				field.ErrorList{field.Required(field.NewPath("spec"), "")}),
+			status.Degraded("Invalid", `spec: Required value (Deployment.apps "web" is invalid)`),
+		},
+		{
+			apierrors.NewForbidden(schema.GroupResource{Resource: "services"}, "web", errors.New(`User "c" cannot patch`)),
+			status.Waiting("PermissionDenied", `User "c" cannot patch (services "web" is forbidden)`),
+		},
+	} {
+		if got := status.FromError(test.err); got != test.want {
+			t.Errorf("got state %+v, want %+v", got, test.want)
+		}
 	}
 }
 
