@@ -112,7 +112,7 @@ spec:
       expr: |
         steadwatch_failing_objects > 0
         unless steadwatch_failing_objects <= sum without (kind, object_namespace, reason) (steadwatch_objects_not_ready{
-          reason=~"AlreadyExists|BadRequest|FieldManagerConflict|Forbidden|Invalid|TerminalError|Undecodable"})
+          reason=~"AlreadyExists|BadRequest|ChildTerminating|FieldManagerConflict|Forbidden|Invalid|TerminalError|Undecodable"})
         and on (job, instance, controller)
           rate(steadwatch_reconcile_duration_seconds_count{result=~"error|conflict|timeout|panic|loop"}[20m]) > 0
       for: 30m

@@ -180,6 +180,20 @@ tests:
         summary: "1 Snapshot objects in namespace shop are not Ready: Forbidden."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-not-ready.md
 
+- name: a tenant's finalizer holds a child
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_objects_not_ready{instance="a", controller="snapshot", kind="Snapshot", namespace="system", object_namespace="shop", reason="ChildTerminating"}', values: 1x60}
+  - {series: 'steadwatch_failing_objects{instance="a", controller="snapshot", namespace="system"}', values: 1x60}
+  - {series: 'steadwatch_reconcile_duration_seconds_count{instance="a", controller="snapshot", result="error"}', values: 0+2x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchObjectsNotReady", severity="info", namespace="shop"}', value: 1}
+
 - name: a tenant's mistake does not hide another error
   interval: 1m
   input_series:
