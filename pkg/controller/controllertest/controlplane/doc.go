@@ -1,7 +1,7 @@
 // Package controlplane runs a real Kubernetes control plane on this machine:
 // etcd and kube-apiserver, and with Config.Full also kube-controller-manager,
 // kube-scheduler and kwok, which plays the nodes. It needs no containers, no
-// root and no network.
+// root and, once it has its programs, no network.
 //
 //	var plane controlplane.Shared
 //
@@ -27,7 +27,7 @@
 //  1. The folder that KUBEBUILDER_ASSETS names.
 //  2. The cache, which is steadwatch/controlplane in the user's cache folder.
 //  3. Kubernetes' download server, or the mirror that STEADWATCH_K8S_MIRROR names, in the version of binaries/pinned.mod.
-//  4. conda-forge, if micromamba, mamba or conda is installed. Its Kubernetes is older: see conda.go.
+//  4. conda-forge, if micromamba, mamba or conda is installed. Its Kubernetes is older, and its servers are only for Linux.
 //  5. Its source, in the version of binaries/pinned.mod. etcd and kwok have no other.
 //
 // STEADWATCH_K8S=pinned restricts Kubernetes' own programs to the version of 3 and 5, and STEADWATCH_K8S=conda-forge to that of 4.

@@ -13,7 +13,7 @@
 //		})
 //	}
 //
-// It knows the controller only from its requests, so that can be built on any library, in any language. Whatever else the
+// It sees only the controller's requests, so the controller's library and language do not matter. Whatever else the
 // controller calls, such as a cloud's API, it really calls, in every run. docs/sweep.md is the guide, and lists the faults, what
 // counts as harm and what a sweep cannot find. The method is that of Sieve (Sun et al., OSDI 2022).
 //
