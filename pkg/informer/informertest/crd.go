@@ -49,23 +49,29 @@ func identify(object runtime.Object) (reflect.Type, schema.GroupVersionKind, err
 	return goType, kind, nil
 }
 
-// versionsFor returns the versions whose objects reach the Go type unconverted, the type's own first.
+// versionsFor returns the version of kind if it has one. Otherwise it returns the versions whose objects reach the Go type
+// unconverted, the type's own first.
 func (crd crdSpec) versionsFor(goType reflect.Type, kind schema.GroupVersionKind) ([]crdVersion, error) {
 	own := cmp.Or(kind.Version, path.Base(goType.PkgPath()))
-	converted := crd.Conversion.Strategy == "Webhook" && len(crd.Versions) > 1
+	onlyOwn := kind.Version != "" || (crd.Conversion.Strategy == "Webhook" && len(crd.Versions) > 1)
 	var versions []crdVersion
+	var served []string
 	for _, version := range crd.Versions {
-		switch {
-		case version.Schema.OpenAPIV3Schema == nil:
+		if version.Schema.OpenAPIV3Schema == nil {
 			return nil, fmt.Errorf("the version %s has no schema.openAPIV3Schema, which apiextensions.k8s.io/v1 requires", version.Name)
-		case version.Name == own:
+		}
+		if !version.Served {
+			continue
+		}
+		served = append(served, crd.Group+"/"+version.Name)
+		if version.Name == own {
 			versions = slices.Insert(versions, 0, version)
-		case version.Served && !converted:
+		} else if !onlyOwn {
 			versions = append(versions, version)
 		}
 	}
-	if len(versions) == 0 || (kind.Version != "" && versions[0].Name != own) {
-		return nil, fmt.Errorf("the CRD has no version %q: set APIVersion in the object to one that it has", own)
+	if len(versions) == 0 {
+		return nil, fmt.Errorf("the CRD serves no version %q: set APIVersion in the object to one of %v", own, served)
 	}
 	return versions, nil
 }

@@ -2,18 +2,26 @@ package informertest
 
 import (
 	"maps"
+	"math"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/kube-openapi/pkg/validation/spec"
 )
 
 // field is a place in an object, with its schema.
 type field struct {
-	path   string // empty for the object itself
-	schema *spec.Schema
-	place  func(value any) any // returns a whole object that has the value here
+	path      string // empty for the object itself
+	schema    *spec.Schema
+	place     func(value any) any // returns a whole object that has the value here
+	maxValues float64             // how many values one object can have here; infinite in a list or map without a bound
+
+	goType       reflect.Type // never a pointer; nil if the Go type has no such field
+	embedded     embedding    // the type of Kubernetes that the field is inside of, if any
+	inConditions bool         // whether it is in a list of metav1.Condition, which a marker on the list can reach
 
 	rules     []string // the CEL rules about this field, written with it as self
 	above     []string // the CEL rules of its ancestors
@@ -21,17 +29,26 @@ type field struct {
 }
 
 // child returns a field below f. wrap makes a value of f from a value of the child.
-func (f field) child(path string, s *spec.Schema, wrap func(any) any) field {
-	c := field{path: path, schema: s, rules: rulesOf(s), above: slices.Concat(f.above, f.rules)}
+func (f field) child(path string, s *spec.Schema, goType reflect.Type, wrap func(any) any) field {
+	c := field{
+		path: path, schema: s, maxValues: f.maxValues,
+		goType: goType, embedded: f.embedded, inConditions: f.inConditions,
+		rules: rulesOf(s), above: slices.Concat(f.above, f.rules),
+	}
 	c.place = func(value any) any { return f.place(wrap(value)) }
 	c.mayRefuse = slices.ContainsFunc(c.rules, func(rule string) bool { return !isSuggested(rule) })
+	if !f.inConditions {
+		c.embedded = c.embedded.enter(f.goType, f.path)
+	}
 	return c
 }
 
 // property returns a field of the object f, in which it stands beside the siblings.
 func (f field) property(name string, siblings map[string]any) field {
 	s := f.schema.Properties[name]
-	c := f.child(strings.TrimPrefix(f.path+"."+name, "."), &s, func(value any) any { return with(siblings, name, value) })
+	goType, inlined := propertyType(f.goType, name)
+	c := f.child(strings.TrimPrefix(f.path+"."+name, "."), &s, goType, func(value any) any { return with(siblings, name, value) })
+	c.embedded = c.embedded.enter(inlined, c.path) // not f.path, whose entry would also cover the fields that are not inlined
 	for _, rule := range f.rules {
 		if strings.Contains(rule, "self."+name) {
 			c.rules = append(c.rules, strings.ReplaceAll(rule, "self."+name, "self"))
@@ -58,16 +75,27 @@ var identifier = regexp.MustCompile(`\w+`)
 // element returns the items of a list or the values of a map, and false if f is neither.
 func (f field) element() (field, bool) {
 	var c field
+	path, goType := f.path+"[*]", elementType(f.goType)
 	switch s := f.schema; {
 	case s.Items != nil && s.Items.Schema != nil:
-		c = f.child(f.path+"[*]", s.Items.Schema, func(value any) any { return []any{value} })
+		c = f.child(path, s.Items.Schema, goType, func(value any) any { return []any{value} })
+		c.maxValues *= boundOf(s.MaxItems)
+		c.inConditions = goType == reflect.TypeFor[metav1.Condition]()
 	case s.AdditionalProperties != nil && s.AdditionalProperties.Schema != nil:
-		c = f.child(f.path+"[*]", s.AdditionalProperties.Schema, func(value any) any { return map[string]any{"x": value} })
+		c = f.child(path, s.AdditionalProperties.Schema, goType, func(value any) any { return map[string]any{"x": value} })
+		c.maxValues *= boundOf(s.MaxProperties)
 	default:
 		return field{}, false
 	}
 	c.mayRefuse = c.mayRefuse || f.mayRefuse
 	return c, true
+}
+
+func boundOf(limit *int64) float64 {
+	if limit == nil {
+		return math.Inf(1)
+	}
+	return float64(*limit)
 }
 
 // isResource reports whether the API server itself validates apiVersion, kind and metadata of the field.

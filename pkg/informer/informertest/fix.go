@@ -2,10 +2,11 @@ package informertest
 
 import (
 	"cmp"
-	"encoding"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json"
@@ -23,21 +24,38 @@ const (
 	microTimePattern = `:[0-9]{2}\.[0-9]{6}(Z|[+-][0-9]{2}:[0-9]{2})$`
 )
 
-func newFinding(f field, value any, err error) finding {
-	object := f.place(value)
+func newFinding(f field, value, valid any, err error) finding {
 	goType := refusingType(err)
-	reason := rawOf(object).Describe(err).Reason
+	reason := rawOf(f.place(value)).Describe(err).Reason
 	if goType != nil && !strings.Contains(reason, goType.String()) {
 		reason += fmt.Sprintf(" (%v)", goType)
 	}
 	lines := fix(f, value, goType)
-	if strings.HasSuffix(f.path, "[*]") && strings.HasPrefix(lines[0], marker) {
+	switch {
+	case slices.ContainsFunc(lines, f.isTooCostly):
+		lines = []string{fmt.Sprintf("limit the lists and maps around it to %d values in all, with %sMaxItems or MaxProperties, "+
+			"and check again: that makes room for a CEL rule", maxValuesForRule, marker)}
+	case strings.HasSuffix(f.path, "[*]") && strings.HasPrefix(lines[0], marker):
 		lines = append(lines, "(on a named type for the elements, or in a list as "+marker+"items:...)")
 	}
 	return finding{
-		field: cmp.Or(f.path, "."), value: value, object: object, unconfirmed: f.mayRefuse,
-		reason: reason, fix: lines,
+		field: cmp.Or(f.path, "."), embedded: f.embedded,
+		value: value, oddity: oddityOf(f.schema, value), reason: reason, fix: lines,
+		unconfirmed: f.mayRefuse, valid: valid, place: f.place,
 	}
+}
+
+// maxValuesForRule is for how many values any rule that we suggest stays well within the API server's cost limit.
+const maxValuesForRule = 100_000
+
+// isTooCostly reports whether a marker has a CEL rule for which the API server may refuse the CRD. It multiplies the cost of a rule
+// by the bounds of the lists and maps around the field. If one has no bound, it takes as many values as fit into a request, which
+// only formatRule is cheap enough for.
+func (f field) isTooCostly(line string) bool {
+	if math.IsInf(f.maxValues, 1) {
+		return strings.Contains(line, int32Rule)
+	}
+	return strings.Contains(line, "XValidation") && f.maxValues > maxValuesForRule
 }
 
 // refusingType returns the Go type that has failed to decode a value, or nil if err does not say, as after a panic.
@@ -65,11 +83,11 @@ func fix(f field, value any, goType reflect.Type) []string {
 	case has(s, preserveUnknown) && !has(s, intOrString):
 		return []string{"remove +kubebuilder:pruning:PreserveUnknownFields and " + marker + "Schemaless, " +
 			"or make the Go field a runtime.RawExtension and decode it in Reconcile"}
-	case goType == reflect.TypeFor[metav1.Time]() && strings.HasSuffix(f.path, "[*].lastTransitionTime"):
+	case goType == reflect.TypeFor[metav1.Time]() && f.inConditions:
 		// The field of metav1.Condition is not the user's to mark.
 		rule := strings.Replace(formatRule, "self", "self.lastTransitionTime", 1)
 		return []string{fmt.Sprintf(`%sitems:XValidation:rule=%q,message="lastTransitionTime must be a valid date-time"`, marker, rule),
-			"(on the list " + strings.TrimSuffix(f.path, "[*].lastTransitionTime") + ")"}
+			"(on the list of conditions)"}
 	case goType == reflect.TypeFor[metav1.Time]():
 		return markers("Type=string", "Format=date-time", wellFormed("date-time"))
 	case goType == reflect.TypeFor[metav1.MicroTime]():
@@ -81,11 +99,7 @@ func fix(f field, value any, goType reflect.Type) []string {
 	case goType == reflect.TypeFor[resource.Quantity]():
 		return markers("XIntOrString", "Pattern=`"+quantityPattern+"`")
 	case goType == reflect.TypeFor[intstr.IntOrString]():
-		lines := markers("XIntOrString", fmt.Sprintf(`XValidation:rule=%q,message="must be a string or fit 32 bits"`, int32Rule))
-		if strings.Contains(f.path, "[*]") {
-			lines = append(lines, "(and MaxItems or MaxProperties on each list or map around it, which limits the rule's cost)")
-		}
-		return lines
+		return markers("XIntOrString", fmt.Sprintf(`XValidation:rule=%q,message="must be a string or fit 32 bits"`, int32Rule))
 	case isList && s.Format != "":
 		return markers(wellFormed(s.Format))
 	case (goType == nil || decodesItself(goType)) && isObject:
@@ -98,11 +112,6 @@ func fix(f field, value any, goType reflect.Type) []string {
 
 func wellFormed(format string) string {
 	return fmt.Sprintf(`XValidation:rule=%q,message="must be a string of the format %s"`, formatRule, format)
-}
-
-func decodesItself(t reflect.Type) bool {
-	pointer := reflect.PointerTo(t)
-	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
 func markersOfKind(t reflect.Type) []string {

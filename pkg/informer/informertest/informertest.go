@@ -16,8 +16,10 @@
 //
 //   - It searches, and proves nothing: it can miss the one string that a type's own UnmarshalJSON refuses.
 //   - It evaluates no CEL rules but those that it suggests. A finding is "unconfirmed" if the field has another rule, or
-//     if a rule of an ancestor names it. Try the value with "kubectl apply --dry-run=server", and list the field as known
-//     if it is refused.
+//     if a rule of an ancestor names it. The failure then says how to ask an API server.
+//   - Each rule that it suggests is within the API server's cost limit for one rule. It does not add up the costs of all
+//     rules in the CRD, whose limit is ten times as high.
+//   - It takes every type but Kubernetes' own for one that you can add markers to.
 //   - It knows nothing of webhooks and admission policies, or of objects that were stored under an earlier schema.
 //   - It changes one field at a time, and does not see an allOf, anyOf, oneOf or not of the field's ancestors.
 //   - It validates as Kubernetes 1.37 does. Versions before 1.36 ignore the formats int32 and float, so there such a field
@@ -25,7 +27,7 @@
 package informertest
 
 import (
-	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -33,13 +35,20 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// CheckCRD fails the test once for each field in which the CRD admits a value that the type of object cannot decode. The
-// failure has the field, such a value, the decode error and the validation that would refuse the value.
+// CheckCRD fails the test if the CRD admits a value that the type of object cannot decode. Each field with such a value is
+// one finding, and each finding is in exactly one failure:
 //
-// The file is YAML or JSON, and may have other documents. The CRD is the one whose kind is the name of the Go type. All
-// its served versions are checked, because an object that is written in one is read in the others. If a webhook converts
-// them, only the version that the type's package is named after is checked. Where those names do not fit, set Kind and
-// APIVersion in object. Nothing else in it is read.
+//   - A value that a person may well write, such as "1d" for a metav1.Duration, comes first. Its failure has the field, the
+//     value, the decode error and the markers that would refuse the value.
+//   - Fields that admit only improbable values, such as 2147483648 for an IntOrString, share one failure for each kind of
+//     value. It lists the fields and their markers.
+//   - Fields inside a type of Kubernetes, such as a pod template, share one failure for each type. No marker can be added
+//     there, so it has their number and the entries that make them known.
+//
+// The file is YAML or JSON, and may have other documents. The CRD is the one whose kind is the name of the Go type, or the
+// Kind of object if that is set. If object has an APIVersion, only that version is checked, and the CRD must serve it.
+// Otherwise all served versions are, because an object that is written in one is read in the others; or, if the CRD names
+// a conversion webhook, only the version that the type's package is named after. Nothing else in object is read.
 //
 // The known fields do not fail the test. They are written as in the failures, such as "spec.steps[*].timeout", where [*]
 // is any item of a list or value of a map. An entry covers the fields below it too, so "status" covers the whole status.
@@ -54,10 +63,9 @@ func CheckCRD(t testing.TB, file string, object runtime.Object, known ...string)
 		t.Errorf("check %s against %T: %v", file, object, err)
 		return
 	}
-	for _, f := range findings {
-		if !slices.ContainsFunc(known, f.isWithin) {
-			t.Errorf("%s", f)
-		}
+	isKnown := func(f finding) bool { return slices.ContainsFunc(known, f.isWithin) }
+	for _, failure := range report(slices.DeleteFunc(slices.Clone(findings), isKnown)) {
+		t.Errorf("%s", failure)
 	}
 	for _, field := range known {
 		if !slices.ContainsFunc(findings, func(f finding) bool { return f.isWithin(field) }) {
@@ -88,9 +96,13 @@ func check(file string, object runtime.Object) ([]finding, error) {
 			return nil, err
 		}
 		for _, f := range found {
-			if !slices.ContainsFunc(findings, func(other finding) bool { return other.field == f.field }) {
-				f.schema = kind.Kind + " " + version.Name
+			f.schema = kind.Kind + " " + version.Name
+			f.isOfOtherVersion = len(versions) > 1 && version.Name != path.Base(goType.PkgPath())
+			switch i := slices.IndexFunc(findings, func(other finding) bool { return other.field == f.field }); {
+			case i < 0:
 				findings = append(findings, f)
+			case f.isPlausible() && !findings[i].isPlausible():
+				findings[i] = f
 			}
 		}
 	}
@@ -99,25 +111,24 @@ func check(file string, object runtime.Object) ([]finding, error) {
 
 // finding is a value that is admitted and does not decode.
 type finding struct {
-	schema      string // the kind and the version
-	field       string
-	value       any
-	object      any // the whole object, with the value in it
-	reason      string
-	fix         []string // markers, or a sentence if none would do
+	schema           string // the kind and the version
+	isOfOtherVersion bool   // than the one that the Go type's package is named after, when several were checked
+	field            string
+	embedded         embedding
+
+	value  any
+	oddity string // what makes the value improbable, if anything does
+	reason string
+	fix    []string // markers, or a sentence if none would do
+
 	unconfirmed bool
+	valid       any                 // a value that is admitted and decodes, or nil if none was found
+	place       func(value any) any // returns a whole object that has a value in the field
 }
+
+func (f finding) isPlausible() bool { return f.oddity == "" }
 
 func (f finding) isWithin(field string) bool {
 	rest, ok := strings.CutPrefix(f.field, field)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
-}
-
-func (f finding) String() string {
-	text := fmt.Sprintf("%s: %s admits %s, which does not decode: %s", f.field, f.schema, toJSON(f.value), f.reason)
-	if f.unconfirmed {
-		text += "\nunconfirmed: a CEL rule may refuse it. If it does in a dry run of an object like this, list the field as known:\n\t" +
-			string(toJSON(f.object))
-	}
-	return text + "\nto refuse it:\n\t" + strings.Join(f.fix, "\n\t")
 }

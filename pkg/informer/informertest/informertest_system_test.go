@@ -7,7 +7,9 @@ import (
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/kube-openapi/pkg/validation/spec"
@@ -51,7 +53,7 @@ func TestAPIServerAgrees(t *testing.T) {
 				return nil, decodeLikeClientGo(strings.Replace(string(response), `"`+fieldOf(name)+`":`, `"value":`, 1), test.object)
 			}
 
-			found := findings[name].object.(map[string]any)["spec"].(map[string]any)["value"]
+			found := findings[name].place(findings[name].value).(map[string]any)["spec"].(map[string]any)["value"]
 			if refusal, err := try("Planted", found); err == nil {
 				t.Errorf("%s: got the refusal %v and no decode error, want it admitted and undecodable", toJSON(found), refusal)
 			}
@@ -71,6 +73,76 @@ func TestAPIServerAgrees(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestSuggestedRulesAreWithinTheCostLimit(t *testing.T) {
+	control := controlplane.ForTest(t, controlplane.Config{})
+	const (
+		intOrStrings = `{` + generatedIntOrString + `}`
+		times        = `{type: string, format: date-time}`
+		conditions   = `{type: object, properties: {lastTransitionTime: ` + times + `}}`
+	)
+	most := fmt.Sprint("maxItems: ", maxValuesForRule/100)
+	for name, test := range map[string]struct {
+		object       runtime.Object
+		outer, inner string // the bounds of a map, and of the lists in it
+		items        string
+		wantRule     bool
+	}{
+		"AtTheLimit":          {of[map[string][]intstr.IntOrString](), "maxProperties: 100", most, intOrStrings, true},
+		"UnboundedList":       {of[map[string][]intstr.IntOrString](), "maxProperties: 1", "", intOrStrings, false},
+		"UnboundedMap":        {of[map[string][]intstr.IntOrString](), "", "maxItems: 1", intOrStrings, false},
+		"LargeBounds":         {of[map[string][]intstr.IntOrString](), "maxProperties: 1000", "maxItems: 1000", intOrStrings, false},
+		"UnboundedTimes":      {of[map[string][]metav1.Time](), "", "", times, true},
+		"UnboundedConditions": {of[map[string][]metav1.Condition](), "", "", conditions, true},
+		"TimesInLargeBounds":  {of[map[string][]metav1.Time](), "maxProperties: 10000", "maxItems: 10000", times, false},
+	} {
+		schema := parse(t, fmt.Sprintf("{type: object, additionalProperties: {type: array, items: %s, %s}, %s}",
+			test.items, test.inner, test.outer))
+		found := findingsOf(t, test.object, schema)[0]
+		if got := strings.Contains(found.String(), "XValidation"); got != test.wantRule {
+			t.Errorf("%s: got the advice %q, want a rule: %t", name, found.fix, test.wantRule)
+		}
+		applyMarkers(t, schema, found)
+		if err := control.Apply(t.Context(), []byte(crdOf(name, "None", version("v1", map[string]any{"value": schema})))); err != nil {
+			t.Errorf("%s: got %v after the advice %q, want the CRD accepted", name, err, found.fix)
+		}
+	}
+}
+
+// In both CRDs a rule refuses the undecodable object. Only the valid one tells whether that is for its timeout.
+func TestComparisonTellsAProtectedFieldFromAnIncompleteObject(t *testing.T) {
+	control := controlplane.ForTest(t, controlplane.Config{})
+	client := kubernetes.NewForConfigOrDie(control.Config()).CoreV1().RESTClient()
+	for kind, test := range map[string]struct {
+		rule          string
+		wantProtected bool
+	}{
+		"Protected":  {"duration(self.timeout) > duration('0s')", true},
+		"Incomplete": {"has(self.timeout) == has(self.name)", false},
+	} {
+		schema := parse(t, fmt.Sprintf(`{type: object, properties: {name: {type: string}, timeout: {type: string}},
+			x-kubernetes-validations: [{rule: %q}]}`, test.rule))
+		if err := control.Apply(t.Context(), []byte(crdOf(kind, "None", version("v1", map[string]any{"value": schema})))); err != nil {
+			t.Fatal(err)
+		}
+		found := findingsOf(t, of[timed](), schema)[0]
+		isRefused := func(value any) bool {
+			err := client.Post().AbsPath("/apis/example.com/v1", strings.ToLower(kind)+"s").Param("dryRun", "All").
+				SetHeader("Content-Type", runtime.ContentTypeJSON).Body(toJSON(with(found.place(value).(map[string]any), "kind", kind))).
+				Do(t.Context()).Error()
+			if err != nil && !apierrors.IsInvalid(err) {
+				t.Fatal(err)
+			}
+			return err != nil
+		}
+		if !isRefused(found.value) {
+			t.Errorf("%s: got %s accepted, want it refused", kind, toJSON(found.value))
+		}
+		if got := !isRefused(found.valid); got != test.wantProtected {
+			t.Errorf("%s: got accepted=%t for %s, want %t", kind, got, toJSON(found.valid), test.wantProtected)
+		}
 	}
 }
 

@@ -167,17 +167,18 @@ func TestUnconfirmed(t *testing.T) {
 }
 
 func TestCheckCRD(t *testing.T) {
-	loose, strict := parse(t, `value: {type: integer}`), parse(t, `value: {type: integer, format: int32}`)
+	loose, strict := parse(t, `value: {type: number}`), parse(t, `value: {type: integer, format: int32}`)
 	one := write(t, crdOf("Widget", "None", version("v1", loose)))
 	several := func(conversion string) string {
 		return write(t, "# nothing", "{apiVersion: v1, kind: Service, spec: {versions: 1}}", crdOf("Gadget", "None", version("v1", loose)),
 			crdOf("Widget", conversion, version("v1", strict), version("v2", loose), version("v3", loose)))
 	}
 	unserved := write(t, crdOf("Widget", "None", version("v1", strict), strings.Replace(version("v2", loose), "true", "false", 1)))
+	worse := write(t, crdOf("Widget", "None", version("v1", parse(t, `value: {type: integer}`)), version("v2", loose)))
 	in := func(apiVersion string) runtime.Object {
 		return &widget[int32]{TypeMeta: metav1.TypeMeta{Kind: "Widget", APIVersion: apiVersion}}
 	}
-	const message = "spec.value: Widget v1 admits 2147483648, which does not decode: value out of range (int32)\nto refuse it:\n" +
+	const message = "spec.value: Widget v1 admits 1.5, which does not decode: invalid syntax (int32)\nto refuse it:\n" +
 		"\t+kubebuilder:validation:Type=integer\n\t+kubebuilder:validation:Minimum=-2147483648\n" +
 		"\t+kubebuilder:validation:Maximum=2147483647"
 
@@ -191,12 +192,15 @@ func TestCheckCRD(t *testing.T) {
 		"known":                 {one, in(""), []string{"spec.value"}, nil},
 		"its parent is known":   {one, in(""), []string{"spec"}, nil},
 		"stale entry":           {one, in(""), []string{"spec.val"}, []string{message, "spec.val is listed as known, but"}},
-		"another version":       {several("None"), in("example.com/v1"), nil, []string{"Widget v2 admits"}},
-		"own version first":     {several("None"), in("example.com/v3"), nil, []string{"Widget v3 admits"}},
+		"another version":       {several("None"), in(""), nil, []string{"Widget v2 admits", "If a patch adds one, set APIVersion"}},
+		"a worse version":       {worse, in(""), nil, []string{"Widget v2 admits 1.5", "set APIVersion"}},
+		"only APIVersion":       {several("None"), in("example.com/v1"), nil, nil},
+		"a later APIVersion":    {several("None"), in("example.com/v3"), nil, []string{"Widget v3 admits"}},
 		"an unserved version":   {unserved, in(""), nil, nil},
+		"unserved APIVersion":   {unserved, in("example.com/v2"), nil, []string{`serves no version "v2"`}},
 		"a webhook converts":    {several("Webhook"), in("example.com/v1"), nil, nil},
 		"which version":         {several("Webhook"), in(""), nil, []string{`no version "informertest": set APIVersion`}},
-		"no such version":       {one, in("example.com/v9"), nil, []string{`no version "v9"`}},
+		"no such version":       {one, in("example.com/v9"), nil, []string{`in the object to one of [example.com/v1]`}},
 		"another group":         {one, in("example.org/v1"), nil, []string{"the file has [Widget.example.com]"}},
 		"wrong type":            {one, &platform.WebApp{}, []string{"spec"}, []string{"want one CRD of the kind WebApp"}},
 		"nil":                   {one, (*platform.WebApp)(nil), nil, []string{"pass a pointer"}},
@@ -209,6 +213,17 @@ func TestCheckCRD(t *testing.T) {
 		CheckCRD(r, test.file, test.object, test.known...)
 		if !slices.EqualFunc(r.errors, test.want, strings.Contains) {
 			t.Errorf("%s: got the failures %q, want %q", name, r.errors, test.want)
+		}
+	}
+}
+
+// The package of widget is named informertest.
+func TestOwnVersionIsNamedAfterThePackage(t *testing.T) {
+	loose := parse(t, `value: {type: number}`)
+	for _, conversion := range []string{"None", "Webhook"} {
+		findings, err := check(write(t, crdOf("Widget", conversion, version("v1", loose), version("informertest", loose))), of[int32]())
+		if err != nil || len(findings) != 1 || findings[0].schema != "Widget informertest" {
+			t.Errorf("%s: got %v and the error %v, want one finding in the version informertest", conversion, findings, err)
 		}
 	}
 }

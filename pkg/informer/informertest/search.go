@@ -1,12 +1,10 @@
 package informertest
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/kube-openapi/pkg/validation/spec"
@@ -23,9 +21,10 @@ type search struct {
 
 func (s search) run(schema *spec.Schema) ([]finding, error) {
 	prepare(schema)
-	root := field{schema: schema, rules: rulesOf(schema), place: func(value any) any { return value }}
+	root := field{schema: schema, goType: s.goType, maxValues: 1, rules: rulesOf(schema), place: func(value any) any { return value }}
 	if err := s.decode(s.smallestObject(root)); err != nil {
-		return nil, fmt.Errorf("not even the smallest object decodes, so this may be the wrong type: %w", err)
+		return nil, fmt.Errorf("not even the smallest object of %s decodes, so this may be the wrong type, "+
+			"or the object needs an APIVersion: %w", s.apiVersion, err)
 	}
 	return s.walk(root, nil), nil
 }
@@ -33,12 +32,12 @@ func (s search) run(schema *spec.Schema) ([]finding, error) {
 // walk returns the findings in f and below. An error that is the same as parentErr is not the field's fault.
 func (s search) walk(f field, parentErr error) (found []finding) {
 	smallest, _ := s.smallest(f)
-	for _, value := range s.valuesToTry(f, smallest) {
+	for _, value := range plausibleFirst(f.schema, s.valuesToTry(f, smallest)) {
 		if !f.admits(value) {
 			continue
 		}
 		if err := s.decode(f.place(value)); isNew(err, parentErr) {
-			found = append(found, newFinding(f, value, err))
+			found = append(found, newFinding(f, value, s.validLike(f, value), err))
 			break
 		}
 	}
@@ -68,6 +67,19 @@ func (s search) valuesToTry(f field, smallest any) []any {
 	}
 	siblings, _ := smallest.(map[string]any) // nil unless f is an object
 	return slices.Concat(values, []any{smallest}, s.withUnknownFields(f, siblings))
+}
+
+// validLike returns a value that f admits and that decodes, of the same JSON type as like if it finds one, or else nil.
+func (s search) validLike(f field, like any) any {
+	for _, value := range candidates(f.schema) {
+		if reflect.TypeOf(value) == reflect.TypeOf(like) && f.admits(value) && s.decode(f.place(value)) == nil {
+			return value
+		}
+	}
+	if value, harmless := s.smallest(f); harmless {
+		return value
+	}
+	return nil
 }
 
 // keepsUnknownFields reports whether the API server stores properties that the schema does not declare, without validating them.
@@ -158,28 +170,4 @@ func (s search) decode(object any) (err error) {
 
 func rawOf(object any) wire.Raw {
 	return wire.Raw{Encoding: wire.EncodingOf(runtime.ContentTypeJSON), Data: toJSON(object)}
-}
-
-// jsonNames returns the JSON names of the fields of t and of all types in it.
-func jsonNames(t reflect.Type) []string {
-	names, seen := map[string]bool{}, map[reflect.Type]bool{}
-	var visit func(reflect.Type)
-	visit = func(t reflect.Type) {
-		if seen[t] {
-			return
-		}
-		seen[t] = true
-		switch t.Kind() {
-		case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-			visit(t.Elem())
-		case reflect.Struct:
-			for f := range t.Fields() {
-				name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-				names[cmp.Or(name, f.Name)] = true
-				visit(f.Type)
-			}
-		}
-	}
-	visit(t)
-	return slices.Sorted(maps.Keys(names))
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strings"
@@ -43,6 +44,51 @@ func candidates(s *spec.Schema) []any {
 		}
 	}
 	return values
+}
+
+// plausibleFirst moves the improbable values to the end, so that none of them hides a plausible one in the same field.
+func plausibleFirst(s *spec.Schema, values []any) []any {
+	var plausible, improbable []any
+	for _, value := range values {
+		if oddityOf(s, value) == "" {
+			plausible = append(plausible, value)
+		} else {
+			improbable = append(improbable, value)
+		}
+	}
+	return append(plausible, improbable...)
+}
+
+var (
+	oddTime     = regexp.MustCompile(`^\d{4}-\d\d-\d\d(t|T.*(z|[+-](2[4-9]|[3-9]\d):\d\d)$)`)
+	oddExponent = regexp.MustCompile(`^[+-]?[\d.]+[eE][+-]?(\d*\.\d*|\d{3,})$`)
+	longNumber  = regexp.MustCompile(`(^|[^.\d])\d{6}`)
+)
+
+// oddityOf names what makes it improbable that a person writes a value. It returns "" for any other value, so that one which
+// we know nothing about gets a failure of its own.
+func oddityOf(s *spec.Schema, value any) string {
+	text, _ := value.(string)
+	integer, _ := value.(int64)
+	number, _ := value.(float64)
+	_, isList := value.([]any)
+	switch fraction := math.Abs(number - math.Round(number)); {
+	case len(s.Enum) > 0: // the schema itself proposes it
+		return ""
+	case integer != int64(int32(integer)) || math.Abs(number) > math.MaxInt32:
+		return "a number beyond 32 bits"
+	case fraction > 0 && fraction < 1e-6:
+		return "a number that is almost whole"
+	case isList && s.Format != "":
+		return "a list in the place of a string"
+	case oddTime.MatchString(text):
+		return "a time in lower case or in an impossible zone"
+	case oddExponent.MatchString(text):
+		return "a fractional or huge exponent"
+	case longNumber.MatchString(text):
+		return "a very long number in a string"
+	}
+	return ""
 }
 
 // matches returns strings that are likely to match a pattern, the shortest first. Long runs of nines are among them,

@@ -1,0 +1,146 @@
+package informertest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// report returns the failures for the findings, the most urgent first. It reorders the findings.
+func report(findings []finding) (failures []string) {
+	slices.SortStableFunc(findings, func(a, b finding) int {
+		return cmp.Or(
+			falseFirst(!a.isPlausible(), !b.isPlausible()),
+			falseFirst(a.embedded.goType != nil, b.embedded.goType != nil),
+			falseFirst(a.unconfirmed, b.unconfirmed),
+		)
+	})
+	for _, group := range groupBy(findings, finding.subject) {
+		switch first := group[0]; {
+		case first.embedded.goType != nil:
+			failures = append(failures, describeEmbedded(group))
+		case first.isPlausible():
+			failures = append(failures, first.String())
+		default:
+			failures = append(failures, describeImprobable(group))
+		}
+	}
+	if slices.ContainsFunc(findings, func(f finding) bool { return f.isOfOtherVersion }) {
+		failures = append(failures, "several versions were checked, because the CRD in this file has no conversion webhook. "+
+			"If a patch adds one, set APIVersion in the object")
+	}
+	return failures
+}
+
+// subject is what the failure of a finding is about. Findings with the same subject share one.
+func (f finding) subject() string {
+	if t := f.embedded.goType; t != nil {
+		return t.PkgPath() + "." + t.Name()
+	}
+	return cmp.Or(f.oddity, f.field)
+}
+
+// String is the failure for one finding alone.
+func (f finding) String() string {
+	text := fmt.Sprintf("%s: %s admits %s, which does not decode: %s", f.field, f.schema, toJSON(f.value), f.reason)
+	if f.unconfirmed {
+		text += "\nunconfirmed: a CEL rule may refuse it. " + f.howToConfirm()
+	}
+	return text + "\nto refuse it:" + indent(f.fix)
+}
+
+// howToConfirm asks for two dry runs. One would prove nothing, because a rule may refuse our object for another of its fields.
+func (f finding) howToConfirm() string {
+	return fmt.Sprintf("To find out, complete this object until \"kubectl apply --dry-run=server\" accepts it:\n\t%s\n"+
+		"then change only %s in %s to %s. The field is protected only if that change gets the object refused.",
+		toJSON(f.place(f.valid)), toJSON(f.valid), f.field, toJSON(f.value))
+}
+
+// describeImprobable is the failure for the findings with one oddity.
+func describeImprobable(group []finding) string {
+	text := "improbable, " + summarize(group)
+	if i := slices.IndexFunc(group, func(f finding) bool { return f.unconfirmed }); i >= 0 { // they are sorted last
+		text += "\nunconfirmed: a CEL rule may refuse it in" + indent(entries(fieldsOf(group[i:]))) + "\n" + group[i].howToConfirm()
+	}
+	for _, alike := range groupBy(group, func(f finding) string { return indent(f.fix) }) {
+		text += "\nlist as known:" + indent(entries(fieldsOf(alike))) + "\nor refuse it there:" + indent(alike[0].fix)
+	}
+	return text
+}
+
+// describeEmbedded is the failure for the findings inside one type of Kubernetes, wherever the resource uses it.
+func describeEmbedded(group []finding) string {
+	text := summarize(group)
+	if group[0].unconfirmed {
+		text += "\nunconfirmed: a CEL rule may refuse it. " + group[0].howToConfirm()
+	}
+	if group[0].isPlausible() {
+		text += "\nno marker can be added to this type, but a person may well write that. " +
+			"Refuse it with a patch of the CRD or a webhook. After a webhook, list as known:"
+	} else {
+		text += "\nno marker can be added to this type, and all those values are improbable. List as known:"
+	}
+	var places []string
+	for _, f := range group {
+		places = append(places, f.embedded.entry)
+	}
+	return text + indent(entries(places))
+}
+
+// summarize counts the findings of one subject, and has the first as an example.
+func summarize(group []finding) string {
+	first, count := group[0], "1 field admits"
+	if len(group) > 1 {
+		count = fmt.Sprint(len(group), " fields admit")
+	}
+	return fmt.Sprintf("%s: %s a value that does not decode, such as %s in %s of %s",
+		first.subject(), count, toJSON(first.value), first.field, first.schema)
+}
+
+func fieldsOf(findings []finding) (fields []string) {
+	for _, f := range findings {
+		fields = append(fields, f.field)
+	}
+	return fields
+}
+
+// entries returns lines of Go that name each of the fields once, to be pasted as arguments of CheckCRD.
+func entries(fields []string) (lines []string) {
+	const width = 120
+	for _, field := range slices.Compact(slices.Sorted(slices.Values(fields))) {
+		entry := fmt.Sprintf("%q,", field)
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(entry) < width {
+			lines[last] += " " + entry
+		} else {
+			lines = append(lines, entry)
+		}
+	}
+	return lines
+}
+
+func indent(lines []string) string { return "\n\t" + strings.Join(lines, "\n\t") }
+
+// groupBy keeps the order within each group, and orders the groups by their first findings.
+func groupBy(findings []finding, key func(finding) string) (groups [][]finding) {
+	indexes := map[string]int{}
+	for _, f := range findings {
+		i, ok := indexes[key(f)]
+		if !ok {
+			i, groups = len(groups), append(groups, nil)
+			indexes[key(f)] = i
+		}
+		groups[i] = append(groups[i], f)
+	}
+	return groups
+}
+
+func falseFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
