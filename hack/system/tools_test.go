@@ -104,3 +104,16 @@ func read(t *testing.T, file string) string {
 	}
 	return string(content)
 }
+
+// codeBlock returns the first block of code in a language that a page has in the section with that heading.
+func codeBlock(t *testing.T, page, heading, language string) string {
+	t.Helper()
+	_, section, _ := strings.Cut(read(t, "../../"+page), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	_, rest, found := strings.Cut(section, "```"+language+"\n")
+	if !found {
+		t.Fatalf("got no code under %q in %s, want a block of %s", heading, page, language)
+	}
+	code, _, _ := strings.Cut(rest, "```")
+	return code
+}
