@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -222,4 +223,54 @@ func TestChartLifecycle(t *testing.T) {
 	expectUntouched("the uninstall")
 
 	helm("install", "steadwatch", chart, chartImage) // adopts the CRDs that were kept
+}
+
+// The runbooks send their readers to one command of docs/install.md, and name values to add to it.
+func TestHelmCommandOfTheRunbooks(t *testing.T) {
+	t.Parallel()
+	helm := controlplane.Helm(t)
+	f := newFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	bin := t.TempDir()
+	f.must(os.Symlink(helm, bin+"/helm"))
+	f.must(os.Symlink(controlplane.Binary(t, "kubectl"), bin+"/kubectl"))
+	shell := func(commands string) *exec.Cmd {
+		command := f.asAdmin("sh", "-ec", commands)
+		command.Dir, command.Env = "../..", append(command.Env, "PATH="+bin)
+		return command
+	}
+	run := func(commands string) string {
+		t.Helper()
+		return string(stdout(t, shell(commands)))
+	}
+	const installed = `kubectl get -n steadwatch-system deployment/steadwatch role/steadwatch-leases clusterrole/steadwatch \
+		crd/applicationroutes.networking.tejo.dev -o jsonpath='{range .items[*]}{.spec}{.rules}{end}'`
+	_, install, _ := strings.Cut(codeBlock(t, "docs/install.md", "With Helm", "sh"), "\n") // without "make image"
+	repair := strings.TrimSpace(codeBlock(t, "docs/install.md", "Change or repair the installation", "sh"))
+
+	run("kubectl create namespace team-a; kubectl create namespace team-b")
+	run(strings.TrimSpace(install) + " --set 'namespaces={team-a,team-b}'")
+	intact := run(installed)
+	run(`kubectl delete crd applicationroutes.networking.tejo.dev
+		kubectl delete role steadwatch-leases -n steadwatch-system
+		kubectl patch clusterrole steadwatch --type=json -p '[{op: remove, path: /rules/0}]'
+		kubectl set resources deployment steadwatch -n steadwatch-system --limits=memory=700Mi`)
+	out, _ := shell(strings.Replace(repair, "--force-conflicts", "", 1)).CombinedOutput()
+	f.check("the repair without --force-conflicts", contains(string(out), "conflict with"))
+	run(repair)
+	if diff := cmp.Diff(intact, run(installed)); diff != "" {
+		t.Errorf("the objects differ (-installed +repaired):\n%s", diff)
+	}
+
+	pages, err := filepath.Glob("../../docs/runbooks/*.md")
+	f.must(err)
+	change := repair
+	for _, page := range append(pages, "../../docs/install.md") {
+		for _, value := range regexp.MustCompile("`(--set [^`]+)`").FindAllStringSubmatch(read(t, page), -1) {
+			change += " " + value[1]
+		}
+	}
+	run("kubectl delete namespace team-b --wait=false; kubectl delete rolebinding steadwatch -n team-b --ignore-not-found")
+	run(change)
+	f.check("the changed installation", contains(run("kubectl get deployments,flowschemas -n steadwatch-system -o yaml"),
+		"steadwatch:v0.2.0", "memory: 1Gi", "--workers=8", "--namespaces=team-a\n", "--shard=blue", "name: steadwatch-leases"))
 }
