@@ -125,6 +125,39 @@ func TestDefaultReadinessProbeGivesWayToOneOfTheTemplate(t *testing.T) {
 	}))
 }
 
+func TestDefaultPreStopHookGivesWayToOneOfTheTemplate(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createApp()
+	const sleep, exec, off = `{"sleep":{"seconds":5}}`, `{"exec":{"command":["quit"]}}`, `{"sleep":{"seconds":0}}`
+	withHook := func(hook string) string {
+		return `{"template": {"spec": {"containers": [{"name": "app", "lifecycle": {"preStop": ` + hook + `}}]}}}`
+	}
+	withGracePeriod := func(seconds string) string {
+		return `{"template": {"spec": {"containers": [{"name": "app"}], "terminationGracePeriodSeconds": ` + seconds + `}}}`
+	}
+	describe := f.describeDeployment(func(s appsv1.DeploymentSpec) string {
+		if lifecycle := s.Template.Spec.Containers[0].Lifecycle; lifecycle != nil {
+			return toJSON(lifecycle.PreStop)
+		}
+		return "null"
+	})
+
+	f.playSettings([]settingsStep{
+		{`{}`, sleep},
+		{withHook(exec), exec},
+		{`{"template": null}`, sleep},
+		{withHook(off), off},
+		{withGracePeriod("3"), "null"}, // the API server would reject a longer sleep
+		{withGracePeriod("6"), sleep},
+	}, describe)
+
+	f.patchDeployment(types.JSONPatchType,
+		`[{"op": "replace", "path": "/spec/template/spec/containers/0/lifecycle/preStop", "value": `+exec+`}]`)
+	f.playSettings([]settingsStep{{`{}`, sleep}}, describe) // another writer's hook is reverted
+}
+
 func TestImageColumnShowsTheImageOfATemplate(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))

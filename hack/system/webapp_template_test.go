@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,6 +74,22 @@ func withoutEmptyStructs(spec appsv1.DeploymentSpec) string {
 	return text
 }
 
+// addPreStopHook gives the default hook to the container of a randomPodSpec that serves port 80.
+func addPreStopHook(pod *corev1.PodSpec) {
+	declares := func(c corev1.Container) bool {
+		return slices.ContainsFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.ContainerPort == 80 })
+	}
+	target := &pod.Containers[0]
+	if n := slices.IndexFunc(pod.Containers, declares); n >= 0 {
+		target = &pod.Containers[n]
+	} else if slices.ContainsFunc(pod.InitContainers, declares) {
+		target = &pod.InitContainers[0]
+	}
+	if target.Lifecycle == nil || target.Lifecycle.PreStop == nil {
+		target.Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: 5}}}
+	}
+}
+
 var seed = flag.Uint64("seed", 1, "seed of the tests with random input")
 
 func TestGeneratedTemplates(t *testing.T) {
@@ -116,6 +133,7 @@ func checkGeneratedTemplates(t *testing.T, count int) {
 				want.Spec.Template.Spec.Containers[0].ReadinessProbe = &corev1.Probe{
 					ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(80)}}}
 			}
+			addPreStopHook(&want.Spec.Template.Spec)
 			want, err = deployments.Create(f.Context(), want, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 			f.must(err)
 			if withoutEmptyStructs(want.Spec) != withoutEmptyStructs(got.Spec) {
@@ -194,6 +212,7 @@ spec:
         image: web:1
         ports: [{name: http, containerPort: 8080, protocol: TCP}]
         readinessProbe: {tcpSocket: {port: 8080}}
+        lifecycle: {preStop: {sleep: {seconds: 5}}}
         envFrom: [{configMapRef: {name: settings}}]`, owner), metav1.PatchOptions{FieldManager: "steadwatch-webapp"})
 	f.must(err)
 	f.startControllers()

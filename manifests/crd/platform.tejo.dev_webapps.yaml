@@ -77,7 +77,9 @@ spec:
               template, the pod has one container, named "app".
 
               Unless a container has a readiness probe, the first one gets a TCP probe on the
-              port that the Service's first TCP port targets.
+              port that the Service's first TCP port targets. Each container that the Service
+              targets gets a preStop hook that sleeps for 5 seconds, unless it has one or the
+              grace period is no longer than that.
             properties:
               configRef:
                 description: |-

@@ -21,6 +21,9 @@ const (
 	webAppLabel = "platform.tejo.dev/webapp"
 	// configHashAnnotation, on the pod template, lists name/hash of each ConfigMap, so that a change rolls the pods.
 	configHashAnnotation = "platform.tejo.dev/config-hash"
+	// preStopSeconds is how long a terminating pod goes on serving by default. kube-proxy and load balancers learn of the
+	// termination at the same time as the kubelet, and send requests until they have removed the endpoint.
+	preStopSeconds = 5
 )
 
 func selector(name string) labels.Set { return labels.Set{webAppLabel: name} }
@@ -53,7 +56,7 @@ func desiredDeployment(app *v1alpha1.WebApp, configHash string) (*appsv1ac.Deplo
 	return appsv1ac.Deployment(app.Name, app.Namespace).WithLabels(commonLabels(app.Name)).WithSpec(spec), nil
 }
 
-// desiredPod returns the pod of the template, with the shorthands and the default readiness probe in its first container.
+// desiredPod returns the pod of the template, with the shorthands, the default readiness probe and the default preStop hooks.
 func desiredPod(spec v1alpha1.WebAppSpec) (*corev1ac.PodSpecApplyConfiguration, error) {
 	pod := corev1ac.PodSpec()
 	if spec.Template != nil {
@@ -70,7 +73,25 @@ func desiredPod(spec v1alpha1.WebAppSpec) (*corev1ac.PodSpecApplyConfiguration, 
 	if port, found := probedPort(spec); found && !hasReadinessProbe(spec) {
 		first.WithReadinessProbe(corev1ac.Probe().WithTCPSocket(corev1ac.TCPSocketAction().WithPort(port)))
 	}
+	addPreStopHooks(pod, servicePorts(spec))
 	return pod, nil
+}
+
+// addPreStopHooks gives each container that the Service targets a sleep as its preStop hook, unless it has a hook already. The
+// sleep counts against the grace period, so a pod gets none if that would leave it no time to stop.
+func addPreStopHooks(pod *corev1ac.PodSpecApplyConfiguration, ports []v1alpha1.ServicePort) {
+	if ptr.Deref(pod.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds) <= preStopSeconds {
+		return
+	}
+	for _, port := range ports {
+		container := targetContainer(pod, port)
+		if container.Lifecycle == nil {
+			container.WithLifecycle(corev1ac.Lifecycle())
+		}
+		if container.Lifecycle.PreStop == nil {
+			container.Lifecycle.WithPreStop(corev1ac.LifecycleHandler().WithSleep(corev1ac.SleepAction().WithSeconds(preStopSeconds)))
+		}
+	}
 }
 
 // setServerDefaults sets fields that the API server would fill in. A later apply can remove only what an earlier one has set.

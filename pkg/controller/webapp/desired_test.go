@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -92,6 +93,76 @@ func TestPortsAndTheReadinessProbeFollowTheSpec(t *testing.T) {
 			}
 			if probed != test.wantProbe {
 				t.Errorf("got a readiness probe on the port %q, want %q", probed, test.wantProbe)
+			}
+		})
+	}
+}
+
+func TestContainersThatTheServiceTargetsGetAPreStopHook(t *testing.T) {
+	const (
+		sleep = `{"preStop":{"sleep":{"seconds":5}}}`
+		web   = `ports: [{name: web, containerPort: 80, protocol: TCP}]`
+		toWeb = `ports: [{port: 443, targetPort: web}], `
+		to80  = `ports: [{port: 80}], `
+	)
+	pod := func(fields string) string { return `template: {spec: {` + fields + `}}` }
+	for name, test := range map[string]struct {
+		spec string
+		want map[string]string // the lifecycle of each container that has one
+	}{
+		"default":              {``, map[string]string{"app": sleep}},
+		"only UDP":             {`ports: [{port: 53, protocol: UDP}]`, map[string]string{"app": sleep}},
+		"an undeclared port":   {to80 + pod(`containers: [{name: a}, {name: b}]`), map[string]string{"a": sleep}},
+		"the second by name":   {toWeb + pod(`containers: [{name: a}, {name: b, `+web+`}]`), map[string]string{"b": sleep}},
+		"the second by number": {to80 + pod(`containers: [{name: a}, {name: b, `+web+`}]`), map[string]string{"b": sleep}},
+		"another protocol": {
+			`ports: [{port: 80, protocol: UDP}], ` + pod(`containers: [{name: a}, {name: b, `+web+`}]`), map[string]string{"a": sleep},
+		},
+		"two ports": {
+			`ports: [{port: 80}, {port: 81}], ` + pod(`containers: [{name: a}, {name: b, `+web+`}, {name: c}]`),
+			map[string]string{"a": sleep, "b": sleep},
+		},
+		"a sidecar": {
+			toWeb + pod(`initContainers: [{name: s, restartPolicy: Always, `+web+`}], containers: [{name: a}]`),
+			map[string]string{"s": sleep},
+		},
+		"an init container, which may have no hook": {
+			to80 + pod(`initContainers: [{name: i, `+web+`}], containers: [{name: a}]`), map[string]string{"a": sleep},
+		},
+		"a hook of its own": {
+			pod(`containers: [{name: a, lifecycle: {preStop: {exec: {command: [quit]}}}}]`),
+			map[string]string{"a": `{"preStop":{"exec":{"command":["quit"]}}}`},
+		},
+		"turned off": {
+			pod(`containers: [{name: a, lifecycle: {preStop: {sleep: {seconds: 0}}}}]`),
+			map[string]string{"a": `{"preStop":{"sleep":{"seconds":0}}}`},
+		},
+		"a postStart hook": {
+			pod(`containers: [{name: a, lifecycle: {postStart: {sleep: {seconds: 1}}}}]`),
+			map[string]string{"a": `{"postStart":{"sleep":{"seconds":1}},"preStop":{"sleep":{"seconds":5}}}`},
+		},
+		"a grace period that allows it": {pod(`terminationGracePeriodSeconds: 6`), map[string]string{"app": sleep}},
+		"one that it would use up":      {pod(`terminationGracePeriodSeconds: 5`), map[string]string{}},
+		"none":                          {pod(`terminationGracePeriodSeconds: 0`), map[string]string{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			pod, err := desiredPod(newApp("{" + test.spec + "}").Spec)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			got := map[string]string{}
+			for _, c := range slices.Concat(pod.InitContainers, pod.Containers) {
+				if c.Lifecycle != nil {
+					data, err := json.Marshal(c.Lifecycle)
+					if err != nil {
+						t.Fatal(err)
+					}
+					got[*c.Name] = string(data)
+				}
+			}
+			if diff := cmp.Diff(test.want, got); diff != "" {
+				t.Errorf("lifecycles (-want +got):\n%s", diff)
 			}
 		})
 	}

@@ -6,6 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 )
@@ -102,4 +104,25 @@ func probedPort(spec v1alpha1.WebAppSpec) (_ intstr.IntOrString, found bool) {
 		return intstr.FromInt32(number), true
 	}
 	return target, true
+}
+
+// targetContainer returns the container or sidecar that declares the target of one of the servicePorts. A container may listen on
+// a port that it does not declare, so the first one is returned if none does.
+func targetContainer(pod *corev1ac.PodSpecApplyConfiguration, port v1alpha1.ServicePort) *corev1ac.ContainerApplyConfiguration {
+	isTarget := func(p corev1ac.ContainerPortApplyConfiguration) bool {
+		name, number := intstr.FromString(ptr.Deref(p.Name, "")), intstr.FromInt32(ptr.Deref(p.ContainerPort, 0))
+		return (*port.TargetPort == name || *port.TargetPort == number) &&
+			ptr.Deref(p.Protocol, corev1.ProtocolTCP) == cmp.Or(port.Protocol, corev1.ProtocolTCP)
+	}
+	for n, c := range pod.Containers {
+		if slices.ContainsFunc(c.Ports, isTarget) {
+			return &pod.Containers[n]
+		}
+	}
+	for n, c := range pod.InitContainers {
+		if ptr.Deref(c.RestartPolicy, "") == corev1.ContainerRestartPolicyAlways && slices.ContainsFunc(c.Ports, isTarget) {
+			return &pod.InitContainers[n]
+		}
+	}
+	return &pod.Containers[0]
 }

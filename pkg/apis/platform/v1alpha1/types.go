@@ -50,7 +50,9 @@ type WebApp struct {
 // template, the pod has one container, named "app".
 //
 // Unless a container has a readiness probe, the first one gets a TCP probe on the
-// port that the Service's first TCP port targets.
+// port that the Service's first TCP port targets. Each container that the Service
+// targets gets a preStop hook that sleeps for 5 seconds, unless it has one or the
+// grace period is no longer than that.
 //
 // +kubebuilder:validation:XValidation:rule="has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(\"\") != \"\"",fieldPath=".image",reason="FieldValueRequired",message="set spec.image or spec.template.spec.containers[0].image"
 // +kubebuilder:validation:XValidation:rule="!has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(self.image) == self.image",fieldPath=".image",message="contradicts spec.template.spec.containers[0].image: remove one of the two"
