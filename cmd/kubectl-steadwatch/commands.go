@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -19,13 +20,16 @@ func (p *plugin) explain(ctx context.Context, args []string) (exitCode int, errs
 	if len(objects) == 0 {
 		return exitCannotTell, errors.New("no objects found: check the namespace (-n, -A)")
 	}
-	// Without a leader each object fails below. It is reported with that cause, and with the conditions that it last had.
+	// Without a leader each object fails below. Its status is then all that can be said.
 	leases, leasesErr := findLeases(ctx, p.kubectl, p.lease)
 	for _, o := range objects {
 		p.printHeading(o, len(objects))
 		explanation, err := p.explainObject(ctx, leases, o)
 		if err != nil {
-			errs = errors.Join(errs, fmt.Errorf("%s: %w\nlast reported: %q", o, cmp.Or(leasesErr, err), o.Status.Conditions))
+			if p.format == "text" {
+				fmt.Println(describeStatus(o))
+			}
+			errs = errors.Join(errs, fmt.Errorf("cannot ask the controller about %s: %w", o, cmp.Or(leasesErr, err)))
 			continue
 		}
 		fmt.Print(explanation)
@@ -46,6 +50,22 @@ func (p *plugin) explainObject(ctx context.Context, leases []object, o object) (
 	}
 	query := url.Values{"kind": {strings.TrimSuffix(resource+"."+group, ".")}, "key": {o.String()}}
 	return p.leaders.query(ctx, lease, "explain", query)
+}
+
+// describeStatus returns the message of an object's Ready condition, safe for a terminal.
+func describeStatus(o object) string {
+	n := slices.IndexFunc(o.Status.Conditions, func(c condition) bool { return c.Type == "Ready" })
+	if n < 0 {
+		return "its status has no Ready condition"
+	}
+	ready, state := o.Status.Conditions[n], "not Ready"
+	if ready.Status == "True" {
+		state = "Ready"
+	}
+	if ready.ObservedGeneration != 0 && ready.ObservedGeneration < o.Metadata.Generation {
+		state = "outdated status, before the latest change it was " + state
+	}
+	return controlCharacters.ReplaceAllString(state+": "+cmp.Or(ready.Message, ready.Reason), "?")
 }
 
 // exitCodeOf reads the verdict of an explanation, in either format.

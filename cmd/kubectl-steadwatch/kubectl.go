@@ -16,13 +16,17 @@ type object struct {
 	APIVersion, Kind string
 	Metadata         struct {
 		Namespace, Name string
+		Generation      int64
 		Labels          map[string]string
 	}
 	Spec   struct{ HolderIdentity string }
-	Status struct {
-		Conditions []struct{ Type, Status, Message string }
-	}
-	Items []object
+	Status struct{ Conditions []condition }
+	Items  []object
+}
+
+type condition struct {
+	Type, Status, Reason, Message string
+	ObservedGeneration            int64
 }
 
 func (o object) String() string { return path.Join(o.Metadata.Namespace, o.Metadata.Name) }
