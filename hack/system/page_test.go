@@ -54,7 +54,8 @@ func TestPage(t *testing.T) {
 	b.eval("document.querySelector('input').value = 'shop/'") // The others go, and the focus stays.
 	b.until("a shorter list", "document.querySelector('#found').children.length < 10")
 	perform(b, chromedp.KeyEvent(kb.Enter))
-	b.until("what is chosen by keyboard", `document.querySelector('aside').innerText.startsWith('shop/cart is blocked\npod cart-')`)
+	b.until("what is chosen by keyboard",
+		`document.querySelector('aside').innerText.startsWith('shop/cart is blocked\nexits with code 137')`)
 
 	if *update {
 		b.eval("document.querySelector('input').value = ''")

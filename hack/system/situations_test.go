@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -54,11 +55,24 @@ func TestSituations(t *testing.T) {
 		"crash loop": {
 			arrange: (*fixture).crash,
 			want: []string{
-				"blocked: pod web-",
-				"container app exits with code 137 (OOMKilled).\n",
+				"blocked: exits with code 137: OOMKilled (container app of pod web-",
+				"• status      not Ready for ",
 				"→ kubectl logs web-",
 				" -n $ns -c app --previous",
 			},
+		},
+		"between two restarts": {
+			arrange: (*fixture).restartAContainer,
+			want: []string{
+				"converged: ",
+				"ago, restart 12: exits with code 137: OOMKilled (container app of pod web-",
+				"→ kubectl logs web-",
+				" -n $ns -c app --previous",
+			},
+		},
+		"between two evictions": {
+			arrange: (*fixture).evictAPod,
+			want:    []string{"converged: ", "ago, evicted (pod web-", "exceeds the limit", "→ kubectl describe pod web-", " -n $ns"},
 		},
 		"admission webhook": {
 			arrange: (*fixture).refuseDeployments,
@@ -75,8 +89,8 @@ func TestSituations(t *testing.T) {
 			},
 		},
 		"quota": {
-			arrange: (*fixture).limitPods,
-			want:    []string{`blocked: pods "web-`, "is forbidden: exceeded quota: small", fixTheCause},
+			arrange: func(f *fixture) { f.limitPodsTo(1); f.createApp() },
+			want:    []string{"blocked: exceeded quota: small", `(pods "web-`, fixTheCause},
 		},
 		"finalizer": {
 			arrange: (*fixture).deleteWhatIsHeld,
@@ -87,7 +101,12 @@ func TestSituations(t *testing.T) {
 		},
 		"rollout stuck": {
 			arrange: (*fixture).rollOutWhatIsNeverReady,
-			want:    []string{"blocked: pod web-", ": Running, and not ready. the probe fails\n", "→ kubectl describe pod web-", " -n $ns"},
+			want: []string{
+				"blocked: not ready in phase Running (pod web-",
+				"the probe fails\n",
+				"→ kubectl describe pod web-",
+				" -n $ns",
+			},
 		},
 		"rollout paused": {
 			arrange: (*fixture).pause,
@@ -146,14 +165,29 @@ const crashing = `{"conditions": [{"type": "Ready", "status": "False"}],
 	"state": {"waiting": {"reason": "CrashLoopBackOff", "message": "back-off 5m0s"}},
 	"lastState": {"terminated": {"reason": "OOMKilled", "exitCode": 137}}}]}`
 
-func (f *fixture) crash() {
+// createAppWithPodStatus creates the WebApp, and patches the status of one of its pods once that runs.
+func (f *fixture) createAppWithPodStatus(status string) {
 	f.createApp()
 	f.patchPodStatus(f.ns, "a pod that runs", func(p *corev1.Pod) string {
 		if p.Status.Phase != corev1.PodRunning {
 			return ""
 		}
-		return crashing
+		return strings.ReplaceAll(status, "NOW", time.Now().Format(time.RFC3339))
 	})
+}
+
+func (f *fixture) crash() { f.createAppWithPodStatus(crashing) }
+
+func (f *fixture) restartAContainer() {
+	f.createAppWithPodStatus(`{"containerStatuses": [{"name": "app", "image": "web:1", "imageID": "", "ready": true, "restartCount": 12,
+		"state": {"running": {"startedAt": "NOW"}},
+		"lastState": {"terminated": {"reason": "OOMKilled", "exitCode": 137, "finishedAt": "NOW"}}}]}`)
+}
+
+// evictAPod does what a kubelet does. The pod stays, and the ReplicaSet replaces it.
+func (f *fixture) evictAPod() {
+	f.createAppWithPodStatus(`{"phase": "Failed", "reason": "Evicted", "message": "Usage of EmptyDir volume tmp exceeds the limit 1Mi.",
+		"conditions": [{"type": "Ready", "status": "False", "reason": "PodFailed", "lastTransitionTime": "NOW"}]}`)
 }
 
 // refuseDeployments runs an admission webhook that denies new Deployments, as a policy controller might, and creates the WebApp.
@@ -189,15 +223,14 @@ webhooks:
 	f.createApp()
 }
 
-func (f *fixture) limitPods() {
-	const quota = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: small, namespace: %s}, spec: {hard: {pods: 1, secrets: 0}}}"
-	f.must(f.control.Apply(f.Context(), fmt.Appendf(nil, quota, f.ns)))
+func (f *fixture) limitPodsTo(count int) {
+	const quota = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: small, namespace: %s}, spec: {hard: {pods: %d, secrets: 0}}}"
+	f.must(f.control.Apply(f.Context(), fmt.Appendf(nil, quota, f.ns, count)))
 	poll.Eventually(f, "the API server to enforce the quota", func() error {
 		probe := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "probe"}}
 		_, err := f.kube.CoreV1().Secrets(f.ns).Create(f.Context(), probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 		return contains(fmt.Sprint(err), "exceeded quota")
 	})
-	f.createApp()
 }
 
 func (f *fixture) deleteWhatIsHeld() {

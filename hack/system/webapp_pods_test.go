@@ -3,63 +3,79 @@
 package system
 
 import (
+	"fmt"
+	"net/http/httptest"
 	"os"
+	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
-	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// The test plays the Deployment controller and the kubelet, for one WebApp for each cause. It is long because the
-// controller gives a rollout 20 seconds. The unit tests of pkg/controller/webapp check the times.
-func TestStatusNamesThePodAndItsCause(t *testing.T) {
-	t.Parallel()
-	var causes []struct {
-		Name, Want string
-		Spec       corev1.PodSpec
-		Statuses   []corev1.PodStatus
-	}
-	f := newFixture(t, sharedCluster(t))
+// podCause is an entry of causes.yaml. Its WebApp has its Name.
+type podCause struct {
+	Name, Want string
+	Spec       corev1.PodSpec
+	Statuses   []corev1.PodStatus
+}
+
+func (c podCause) podName() string { return c.Name + "-6c9bd55759-52kz6" }
+
+// createAppsWithUnreadyPods creates one WebApp for each cause, and plays the Deployment controller and the kubelet for it. The
+// tests that use it are long, because the controller gives a rollout 20 seconds.
+func (f *fixture) createAppsWithUnreadyPods() (causes []podCause) {
+	f.Helper()
 	data, err := os.ReadFile("../../pkg/controller/podstatus/testdata/causes.yaml")
 	f.must(err)
 	f.must(yaml.Unmarshal(data, &causes))
 	pods := f.kube.CoreV1().Pods(f.ns)
-	setDeploymentStatus := func(name, status string) {
-		poll.Eventually(t, "the Deployment's status to be written", func() error {
-			_, err := f.deployments().Patch(t.Context(), name, types.MergePatchType, []byte(`{"status": `+status+`}`),
-				metav1.PatchOptions{}, "status")
-			return err
-		})
-	}
-
-	f.startControllers()
 	for _, cause := range causes {
-		app := &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Name: cause.Name}, Spec: v1alpha1.WebAppSpec{Image: "web:1"}}
-		_, err := f.apps.Create(t.Context(), app, metav1.CreateOptions{})
-		f.must(err)
+		f.applyWebApp(cause.Name, "", "")
 		pod := &corev1.Pod{Spec: cause.Spec}
-		pod.Name, pod.Labels = cause.Name+"-1", map[string]string{"platform.tejo.dev/webapp": cause.Name}
+		pod.Name, pod.Labels = cause.podName(), map[string]string{"platform.tejo.dev/webapp": cause.Name}
 		if len(pod.Spec.Containers) == 0 {
 			pod.Spec.Containers = []corev1.Container{{Name: "app", Image: "web:1"}}
 		}
-		pod, err = pods.Create(t.Context(), pod, metav1.CreateOptions{})
+		pod, err = pods.Create(f.Context(), pod, metav1.CreateOptions{})
 		f.must(err)
 		pod.Status = cause.Statuses[0]
-		_, err = pods.UpdateStatus(t.Context(), pod, metav1.UpdateOptions{})
+		_, err = pods.UpdateStatus(f.Context(), pod, metav1.UpdateOptions{})
 		f.must(err)
-		setDeploymentStatus(cause.Name, `{"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1}`)
+		f.setDeploymentStatusOf(cause.Name, `{"observedGeneration": 1, "replicas": 1, "updatedReplicas": 1}`)
 	}
+	return causes
+}
+
+func (f *fixture) setDeploymentStatusOf(name, status string) {
+	f.Helper()
+	poll.Eventually(f, "the Deployment's status to be written", func() error {
+		_, err := f.deployments().Patch(f.Context(), name, types.MergePatchType, []byte(`{"status": `+status+`}`),
+			metav1.PatchOptions{}, "status")
+		return err
+	})
+}
+
+// The unit tests of pkg/controller/webapp check the times.
+func TestStatusNamesThePodAndItsCause(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	causes := f.createAppsWithUnreadyPods()
 
 	apps := f.untypedApps()
 	for _, cause := range causes {
 		message := f.waitForConditionOf(cause.Name, "Ready", "False PodNotReady")
-		f.check(cause.Name, contains(message, "pod "+cause.Name+"-1: "+cause.Want, "For more: kubectl "))
+		want := strings.Replace(cause.Want, "POD", cause.podName(), 1)
+		if !strings.HasPrefix(message, want) || !strings.Contains(message, "For more: kubectl ") {
+			t.Errorf("got %q, want %q first, and a command", message, want)
+		}
 		poll.Eventually(t, "the Event of "+cause.Name, func() error {
 			events, err := f.kube.CoreV1().Events(f.ns).List(t.Context(),
 				metav1.ListOptions{FieldSelector: "type=Warning,involvedObject.name=" + cause.Name})
@@ -78,8 +94,50 @@ func TestStatusNamesThePodAndItsCause(t *testing.T) {
 	f.expectWrites()
 
 	for _, cause := range causes {
-		setDeploymentStatus(cause.Name, `{"readyReplicas": 1, "availableReplicas": 1}`)
+		f.setDeploymentStatusOf(cause.Name, `{"readyReplicas": 1, "availableReplicas": 1}`)
 		message := f.waitForConditionOf(cause.Name, "Ready", "True Available")
 		f.check(cause.Name, equal(message, "all 1 pods are up to date and available"))
 	}
 }
+
+// More than 20 WebApps fail, each in another way.
+func TestPageShowsTheCauseInEveryRow(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	want := map[string]string{
+		"over-quota":        "exceeded quota: small",
+		"without-configmap": `ConfigMap "settings" does not exist`,
+		"rejected-template": `spec.template.spec.containers[0].volumeMounts[0].name: Not found`,
+	}
+	f.applyWebApp("over-quota", "", "")
+	f.setDeploymentStatusOf("over-quota", `{"observedGeneration": 1, "conditions": [{"type": "ReplicaFailure", "status": "True",
+		"reason": "FailedCreate", "message": "pods \"over-quota-6c9bd55759-52kz6\" is forbidden: exceeded quota: small"}]}`)
+	f.applyWebApp("without-configmap", "", "configRef: settings")
+	f.applyWebApp("rejected-template", "", "template: {spec: {containers: [{name: app, volumeMounts: [{name: typo, mountPath: /a}]}]}}")
+	for _, cause := range f.createAppsWithUnreadyPods() {
+		want[cause.Name], _, _ = strings.Cut(cause.Want, " (")
+		f.waitForConditionOf(cause.Name, "Ready", "False PodNotReady")
+	}
+	server := httptest.NewServer(f.debugHandler())
+	t.Cleanup(server.Close)
+
+	b.show(1360, 850, "light")
+	perform(b, chromedp.Navigate(server.URL+"/?kind=webapp"))
+
+	b.until("a row for each WebApp", fmt.Sprint("document.querySelectorAll('#found a').length == ", len(want)))
+	for name, cause := range want {
+		b.until("the cause of "+name+" to be visible", fmt.Sprintf("(%s)(%q, %q)", isVisibleInRow, f.ns+"/"+name, cause))
+	}
+}
+
+// isVisibleInRow is a JavaScript function that reports whether the row of a key has a text, and none of that is cut off.
+const isVisibleInRow = `(key, text) => {
+	const cell = document.querySelector('#found a[href="#' + key + '"]').children[2]
+	const start = cell.textContent.indexOf(text), range = new Range(), box = cell.getBoundingClientRect()
+	if (start < 0) return false
+	range.setStart(cell.firstChild, start)
+	range.setEnd(cell.firstChild, start + text.length)
+	return Array.from(range.getClientRects()).every(line => line.right <= box.right && line.bottom <= box.bottom)
+}`

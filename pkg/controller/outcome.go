@@ -32,7 +32,11 @@ type Outcome struct {
 
 // String returns the time, result, duration and writes in one line.
 func (o Outcome) String() string {
-	text := fmt.Sprintf("%s %s in %s", o.StartTime.Format(time.TimeOnly), o.Result, o.Duration.Round(time.Millisecond))
+	result := string(o.Result)
+	if o.Result == ResultRequeueAfter {
+		result = "success, and asked for a requeue"
+	}
+	text := fmt.Sprintf("%s %s (took %s)", o.StartTime.Format(time.TimeOnly), result, o.Duration.Round(time.Millisecond))
 	return strings.Join(append([]string{text}, o.Writes...), ", ")
 }
 

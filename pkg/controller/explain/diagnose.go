@@ -119,6 +119,9 @@ func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object, live diag
 		live.Verdict = cmp.Or(live.Verdict, d.Verdict)
 		return live
 	}
+	if d.Verdict == converged { // but its pods may have been disrupted
+		d.Do = live.Do
+	}
 	return d
 }
 
@@ -205,7 +208,7 @@ func diagnoseWorker(e controller.Entry, o metav1.Object) diagnosis {
 
 // diagnoseError is for an object whose last reconcile has failed.
 func diagnoseError(last controller.Outcome, conditions []metav1.Condition) diagnosis {
-	d := diagnosis{Verdict: retrying, Stage: atWorker, Why: last.Reason, Since: last.FailingSince}
+	d := diagnosis{Verdict: retrying, Stage: atWorker, Why: status.CauseFirst(last.Reason), Since: last.FailingSince}
 	switch {
 	case last.Loop != nil:
 		d.Why, _, _ = strings.Cut(d.Why, "\n") // it may also panic

@@ -14,7 +14,7 @@
 // # Reading order
 //
 //	handler.go   the endpoints, and select.go which controller a request means
-//	snapshot.go  what the process knows, and live.go what only the API server knows
+//	snapshot.go  what the process knows, and live.go and pods.go what only the API server knows
 //	diagnose.go  the verdict, its cause and the advice, from those two
 //	explain.go   /debug/explain: the verdict on one object, with a line for each stage
 //	queue.go     /debug/queue, and usage.go who has used the workers
@@ -25,7 +25,8 @@
 //   - There is no authentication, so listen on localhost.
 //   - A status is interpreted by the conditions Ready, Progressing or Reconciling, and Degraded or Stalled. An object without
 //     Ready has converged once its reconcile has succeeded.
-//   - Pods are found by status.selector, and only the first 500 are examined.
+//   - Pods are found by status.selector, and only the first 500 are examined. Their restarts and evictions of the last
+//     10 minutes are shown, within the limits of package podstatus, but do not change the verdict.
 //   - The live checks need the permissions to get the object, to list pods and to get the Leases of other shards. The response
 //     says when one has failed. They run only for an object that is explained, and the page's list reflects the latest 1,000
 //     of their results.

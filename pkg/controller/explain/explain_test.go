@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
+	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -148,7 +149,7 @@ func TestExplainLooksForTheCauseInPods(t *testing.T) {
 		want       diagnosis
 	}{
 		{
-			name:       "the pods of a Ready object do not matter",
+			name:       "a pod that is not ready does not matter to a Ready object",
 			conditions: []metav1.Condition{ready},
 			pods:       podList(pod("web-1", unschedulable)),
 			want:       diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing},
@@ -165,7 +166,7 @@ func TestExplainLooksForTheCauseInPods(t *testing.T) {
 			pods:       podList(pod("web-1", runningUnready)),
 			want: diagnosis{
 				Verdict: progressing, Stage: atPods,
-				Why: "pod web-1: Running, and not ready. probe failed",
+				Why: "not ready in phase Running (pod web-1).",
 				Do:  "kubectl describe pod web-1 -n prod",
 			},
 		},
@@ -178,7 +179,7 @@ func TestExplainLooksForTheCauseInPods(t *testing.T) {
 			}}})),
 			want: diagnosis{
 				Verdict: blocked, Stage: atPods,
-				Why: "pod web-1: container app exits with code 1 (Error).",
+				Why: "exits with code 1 (container app of pod web-1).",
 				Do:  "kubectl logs web-1 -n prod -c app --previous",
 			},
 		},
@@ -188,7 +189,7 @@ func TestExplainLooksForTheCauseInPods(t *testing.T) {
 			pods:       podList(pod("web-1", runningUnready), pod("web-2", unschedulable), pod("web-3", runningUnready)),
 			want: diagnosis{
 				Verdict: blocked, Stage: atPods,
-				Why: "pod web-2: not scheduled: 0/3 nodes are available.",
+				Why: "not scheduled: 0/3 nodes are available (pod web-2).",
 				Do:  "kubectl describe pod web-2 -n prod",
 			},
 		},
@@ -287,11 +288,10 @@ func TestExplainObjectOfAnotherShard(t *testing.T) {
 		Do:  "Start that shard, or change the label " + informer.ShardLabel + ".",
 	}
 	lease := func(holder string, age time.Duration) *coordinationv1.Lease {
-		now := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // when a synctest bubble starts
 		return &coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{
 			HolderIdentity:       &holder,
 			LeaseDurationSeconds: new(int32(15)),
-			RenewTime:            new(metav1.NewMicroTime(now.Add(-age))),
+			RenewTime:            new(metav1.NewMicroTime(bubbleStart.Add(-age))),
 		}}
 	}
 	tests := []struct {
@@ -367,11 +367,30 @@ func TestSlowListOfPodsCastsNoDoubtOnTheCache(t *testing.T) {
 	})
 }
 
+// bubbleStart is when a synctest bubble starts.
+var bubbleStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func evicted(name string, minutesAgo int) corev1.Pod {
+	return pod(name, corev1.PodStatus{Phase: corev1.PodFailed, Conditions: []corev1.PodCondition{{
+		Type: corev1.DisruptionTarget, Status: "True", Reason: "TerminationByKubelet", Message: "The node was low on memory.",
+		LastTransitionTime: metav1.NewTime(bubbleStart.Add(-time.Duration(minutesAgo) * time.Minute)),
+	}}})
+}
+
+func TestReconcileThatAsksForARequeueReadsAsASuccess(t *testing.T) {
+	o := controller.Outcome{StartTime: bubbleStart, Result: controller.ResultRequeueAfter, Duration: 140 * time.Millisecond}
+
+	if got, want := o.String(), "00:00:00 success, and asked for a requeue (took 140ms)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 	errDatabase := errors.New("the database is down")
 	tests := []struct {
 		name       string
 		condition  metav1.Condition
+		pods       []corev1.Pod
 		forbidden  string  // a path
 		reconciles []error // one each second
 		want       string
@@ -386,9 +405,9 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 ✓ watch       webapps 1s ago
 ✓ cache       resourceVersion 5
 ✓ queue       enqueued on the next event
-✓ worker      TIME success in 0s
+✓ worker      TIME success (took 0s)
                 triggered by: manual
-✓ status      Ready has been True for 1s
+✓ status      Ready for 1s
 
 → There is nothing to do.
 `,
@@ -404,14 +423,55 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 ✓ cache       resourceVersion 5
 ✓ queue       requeued in 55s, or on the next event
 • worker      failing for 5s, attempts: 5
-              TIME error in 0s
+              TIME error (took 0s)
                 triggered by: manual
-              TIME error in 0s
+              TIME error (took 0s)
                 triggered by: manual
-              TIME error in 0s
+              TIME error (took 0s)
                 triggered by: manual
 
 → The controller retries with backoff. If the error persists, fix its cause.
+`,
+		},
+		{
+			name:      "the message of the runtime comes once, below the status",
+			condition: notReady,
+			pods: []corev1.Pod{pod("web-1", corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
+				Name: "app", Image: "web:2",
+				State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull", Message: "rpc error:\ncode 5"}},
+			}}})},
+			want: `blocked: cannot pull the image web:2 (container app of pod web-1).
+
+✓ leader      this process is the leader
+✓ watch       webapps 0s ago
+✓ cache       resourceVersion 5
+✓ queue       enqueued on the next event
+✓ worker      no failure, and no recent reconcile
+• status      not Ready for 0s
+• pods        web-1 is not ready
+              ErrImagePull: rpc error:\ncode 5
+
+→ kubectl describe pod web-1 -n prod
+`,
+		},
+		{
+			name:      "Ready between evictions",
+			condition: ready,
+			pods:      []corev1.Pod{evicted("web-1", 4), evicted("web-2", 3), evicted("web-3", 2), evicted("web-4", 1), evicted("old", 11)},
+			want: `converged: all pods are ready
+
+✓ leader      this process is the leader
+✓ watch       webapps 0s ago
+✓ cache       resourceVersion 5
+✓ queue       enqueued on the next event
+✓ worker      no failure, and no recent reconcile
+✓ status      Ready for 0s
+? disrupted   60s ago, evicted: TerminationByKubelet (pod web-4). The node was low on memory.
+              2m ago, evicted: TerminationByKubelet (pod web-3).
+              3m ago, evicted: TerminationByKubelet (pod web-2).
+              and 1 more
+
+→ kubectl describe pod web-4 -n prod
 `,
 		},
 		{
@@ -424,8 +484,8 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 ✓ watch       webapps 0s ago
 ✓ cache       resourceVersion 5
 ✓ queue       enqueued on the next event
-✓ worker      not reconciled recently
-✓ status      Ready has been True for 0s
+✓ worker      no failure, and no recent reconcile
+✓ status      Ready for 0s
 ? API server  access denied
 
 → There is nothing to do.
@@ -441,8 +501,8 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 ✓ watch       webapps 0s ago
 ✓ cache       resourceVersion 5
 ✓ queue       enqueued on the next event
-✓ worker      not reconciled recently
-• status      Ready has been False for 0s
+✓ worker      no failure, and no recent reconcile
+• status      not Ready for 0s
 ? API server  list pods: access denied
 
 → Create or correct what the message names, or change the object's spec. The controller then continues by itself.
@@ -455,7 +515,7 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				app := webApp("web", test.condition)
 				app.Status.Conditions[0].LastTransitionTime = metav1.Now()
-				live := map[string]any{webPath: app}
+				live := map[string]any{webPath: app, podsPath: podList(test.pods...)}
 				live[test.forbidden] = errForbidden
 				f := start(t, setup{cached: []any{app}, live: live})
 				for _, err := range test.reconciles {

@@ -74,7 +74,7 @@ var (
 // apiServer is an http.RoundTripper with fixed responses. Its watches deliver nothing.
 type apiServer struct {
 	list      []any          // the response to a list of WebApps
-	responses map[string]any // an object, a *StatusError or noResponse for each other path; the default is NotFound
+	responses map[string]any // an object, a *StatusError or noResponse for each other path; the default is NotFound, or no pods
 	lists     atomic.Int32   // how many lists of WebApps it has served
 }
 
@@ -92,6 +92,8 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == listPath {
 		s.lists.Add(1)
 		body = map[string]any{"metadata": metav1.ListMeta{ResourceVersion: "5"}, "items": s.list}
+	} else if body == nil && r.URL.Path == podsPath {
+		body = podList()
 	} else if body == nil {
 		body = apierrors.NewNotFound(schema.GroupResource{}, r.URL.Path)
 	}

@@ -9,7 +9,6 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -18,7 +17,6 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/podstatus"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -28,7 +26,7 @@ const (
 )
 
 // queryLive asks the API server what the process cannot know: whether an object is outside its selectors, whether the
-// cache has missed a change, and why pods are not ready. The diagnosis is zero if none of that applies.
+// cache has missed a change, and how its pods are. The diagnosis is zero if none of that applies.
 func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (diagnosis, error) {
 	primary := v.primary(key.Namespace)
 	if primary == nil {
@@ -62,8 +60,8 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	if d := v.awaitVersion(ctx, key, live.GetResourceVersion()); d.Verdict != "" {
 		return d, nil
 	}
-	if d := diagnoseStatus(controller.Entry{}, live); d.Stage == atStatus && d.Verdict != converged {
-		return queryPods(ctx, clients.kube, live)
+	if d := diagnoseStatus(controller.Entry{}, live); d.Stage == atStatus {
+		return queryPods(ctx, clients.kube, live, d.Verdict)
 	}
 	return diagnosis{}, nil
 }
@@ -158,23 +156,4 @@ func versionOf(o metav1.Object) string {
 		return ""
 	}
 	return o.GetResourceVersion()
-}
-
-// queryPods finds a pod that is not ready, if possible one that is failing. If the pod may still become ready by itself, the
-// diagnosis has no Verdict, and that of the status applies.
-func queryPods(ctx context.Context, kube kubernetes.Interface, live *unstructured.Unstructured) (diagnosis, error) {
-	selector, _, _ := unstructured.NestedString(live.Object, "status", "selector") // empty unless it is a string
-	if selector == "" {
-		return diagnosis{}, nil
-	}
-	problems, err := podstatus.Problems(ctx, kube.CoreV1().Pods(live.GetNamespace()), selector)
-	if len(problems) == 0 {
-		return diagnosis{}, err
-	}
-	p := problems[0]
-	d := diagnosis{Stage: atPods, Why: p.String(), Do: p.Command, Since: p.Created}
-	if p.Failing {
-		d.Verdict = blocked
-	}
-	return d, nil
 }

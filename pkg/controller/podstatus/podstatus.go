@@ -1,4 +1,4 @@
-// Package podstatus says why the pods of a workload are not ready, for a condition or for explain:
+// Package podstatus says why the pods of a workload are not ready, or have not been lately, for a condition or for explain:
 //
 //	problems, err := podstatus.Problems(ctx, kube.CoreV1().Pods(namespace), "app=web")
 //	if err == nil && len(problems) > 0 {
@@ -9,6 +9,7 @@
 //
 // Only pods are read, not Events. A volume that cannot be mounted, or the output of a failed probe, shows only there:
 // a Problem then has the pod's state and the command that prints its Events. Only the first 500 pods are examined.
+// A pod that is evicted through the Eviction API, as by a drain, is deleted, and leaves nothing to find once it has terminated.
 package podstatus
 
 import (
@@ -23,23 +24,27 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/utils/ptr"
 )
 
 // maxPods bounds the size of a response.
 const maxPods = 500
 
-// Problem is why one pod is not ready. Summary and Detail quote untrusted text: pass them through status.Sanitize.
+// Problem is why one pod is not ready, or was not. Summary and Detail quote untrusted text: pass them through status.Sanitize.
 type Problem struct {
-	// Summary is a sentence that starts with "pod NAME". It stays the same while the kubelet or the scheduler retries.
+	// Pod is the name of the pod.
+	Pod string
+	// Summary starts with the cause, so that it may be cut off, and ends with "(container NAME of pod NAME)." or "(pod NAME).".
+	// It stays the same while the kubelet or the scheduler retries.
 	Summary string
-	// Detail is what the pod reports besides, or advice, or empty. It may change with each retry.
+	// Detail is what the pod reports besides, or advice, or empty. It may be long, and change with each retry.
 	Detail string
 	// Command is a kubectl command that shows more. It contains only names that the API server has validated.
 	Command string
 	// Failing is false if the pod may just be slow to start.
 	Failing bool
-	// Created is when the pod was created.
-	Created time.Time
+	// Since is when the pod was created or, for [Disruptions], when it was disrupted.
+	Since time.Time
 }
 
 // String returns the Summary and the Detail.
@@ -102,27 +107,19 @@ func diagnoseAll(pods []corev1.Pod) []Problem {
 	return slow
 }
 
-// diagnose returns the Problem of a pod that is not ready.
+// diagnose returns the Problem of a pod that is not ready. It blames the scheduler, or else the first failing container, or else the
+// first slow one.
 func diagnose(pod *corev1.Pod) Problem {
-	p := findCause(pod)
-	p.Summary = fmt.Sprintf("pod %s: %s.", pod.Name, strings.TrimSuffix(p.Summary, "."))
-	p.Command = cmp.Or(p.Command, fmt.Sprintf("kubectl describe pod %s -n %s", pod.Name, pod.Namespace))
-	p.Created = pod.CreationTimestamp.Time
-	return p
-}
-
-// findCause blames the scheduler, or else the first failing container, or else the first slow one. Like the functions that it
-// calls, it leaves to diagnose what all Problems have in common.
-func findCause(pod *corev1.Pod) Problem {
 	if scheduled := condition(pod, corev1.PodScheduled); scheduled.Status == corev1.ConditionFalse {
-		return Problem{Summary: join(cmp.Or(scheduled.Reason, "not scheduled"), withoutNodeCounts(scheduled.Message)), Failing: true}
+		cause := join(cmp.Or(scheduled.Reason, "not scheduled"), withoutNodeCounts(scheduled.Message))
+		return Problem{Summary: cause, Failing: true}.in(pod, "")
 	}
 	var slow Problem
-	for i, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		if c.Ready { // also an init container that has completed
+	for _, c := range containersOf(pod) {
+		if c.status.Ready { // also an init container that has completed
 			continue
 		}
-		p := findContainerCause(pod, c, i < len(pod.Status.InitContainerStatuses))
+		p := findContainerCause(pod, c).in(pod, c.String())
 		if p.Failing {
 			return p
 		}
@@ -130,47 +127,88 @@ func findCause(pod *corev1.Pod) Problem {
 	}
 	// No container is to blame before the kubelet's first report, with a readiness gate, or on a node that is lost.
 	ready := condition(pod, corev1.PodReady)
-	return cmp.Or(slow, Problem{Summary: fmt.Sprintf("%s, and not ready", pod.Status.Phase), Detail: ready.Message})
+	return cmp.Or(slow, Problem{Summary: fmt.Sprintf("not ready in phase %s", pod.Status.Phase), Detail: ready.Message}.in(pod, ""))
+}
+
+// in completes a Problem whose Summary is only the cause. container is "" if the cause is in none.
+func (p Problem) in(pod *corev1.Pod, container string) Problem {
+	place := "pod " + pod.Name
+	if container != "" {
+		place = container + " of " + place
+	}
+	p.Pod = pod.Name
+	p.Summary = fmt.Sprintf("%s (%s).", strings.TrimSuffix(p.Summary, "."), place)
+	p.Command = cmp.Or(p.Command, fmt.Sprintf("kubectl describe pod %s -n %s", pod.Name, pod.Namespace))
+	p.Since = cmp.Or(p.Since, pod.CreationTimestamp.Time)
+	return p
 }
 
 // findContainerCause is for a container that is not ready.
-func findContainerCause(pod *corev1.Pod, c corev1.ContainerStatus, isInit bool) Problem {
-	name := "container " + c.Name
-	if isInit {
-		name = "init " + name
-	}
-	var waiting corev1.ContainerStateWaiting
-	if c.State.Waiting != nil {
-		waiting = *c.State.Waiting
-	}
+func findContainerCause(pod *corev1.Pod, c container) Problem {
+	waiting := ptr.Deref(c.status.State.Waiting, corev1.ContainerStateWaiting{})
 	starting := waiting.Reason == "" || waiting.Reason == "ContainerCreating" || waiting.Reason == "PodInitializing"
-	exit := recentExit(c)
+	exit := recentExit(c.status)
 
 	switch {
 	case waiting.Reason == "ErrImagePull", waiting.Reason == "ImagePullBackOff": // the two alternate
-		return Problem{Summary: fmt.Sprintf("%s cannot pull the image %s", name, c.Image),
-			Detail: join(waiting.Reason, waiting.Message), Failing: true}
+		return Problem{Summary: "cannot pull the image " + c.status.Image, Detail: join(waiting.Reason, waiting.Message), Failing: true}
 	case exit != nil && (starting || waiting.Reason == "CrashLoopBackOff" || waiting.Reason == "RunContainerError"):
 		// A crash loop goes through running, terminated and waiting. Only the exit is the same in all three.
-		p := Problem{Summary: fmt.Sprintf("%s exits with code %d (%s)", name, exit.ExitCode, exit.Reason),
-			Detail: exit.Message, Failing: true}
-		if exit.Reason == "OOMKilled" || !hasLivenessOrStartupProbe(pod, c.Name) {
-			p.Command = fmt.Sprintf("kubectl logs %s -n %s -c %s --previous", pod.Name, pod.Namespace, c.Name)
-		} else { // only the Events, which the default Command prints, say whether the kubelet has stopped it
-			p.Summary += ", by itself or after a failed liveness or startup probe"
-		}
-		return p
+		return describeExit(pod, c, exit)
 	case waiting.Reason == "CreateContainerConfigError": // the message names a Secret or a key, and has nothing that varies
-		return Problem{Summary: join(name, waiting.Reason, waiting.Message), Detail: configAdvice(waiting.Message), Failing: true}
+		return Problem{Summary: join(waiting.Message, waiting.Reason), Detail: configAdvice(waiting.Message), Failing: true}
 	case !starting:
-		return Problem{Summary: join(name, waiting.Reason), Detail: waiting.Message, Failing: true}
-	case c.State.Running != nil && isInit:
-		return Problem{Summary: name + " is still running"}
-	case c.State.Running != nil:
-		return Problem{Summary: name + " runs, but has not passed its readiness or startup probe"}
+		return Problem{Summary: waiting.Reason, Detail: waiting.Message, Failing: true}
+	case c.status.State.Running == nil:
+		return Problem{Summary: join("not started", waiting.Reason), Detail: "It may be waiting for a volume, its image or the network."}
+	case c.kind == initContainer:
+		return Problem{Summary: "still initializing"}
+	case c.spec.StartupProbe != nil && !ptr.Deref(c.status.Started, false):
+		return describeProbe("startup probe", c.spec.StartupProbe, c.spec.Ports)
+	case c.spec.ReadinessProbe != nil:
+		return describeProbe("readiness probe", c.spec.ReadinessProbe, c.spec.Ports)
 	}
-	return Problem{Summary: fmt.Sprintf("%s has not started (%s), and may be waiting for a volume, its image or the network",
-		name, waiting.Reason)}
+	return Problem{Summary: "running, but not ready"}
+}
+
+// describeExit is for a container that should have kept running, or an init container that has failed.
+func describeExit(pod *corev1.Pod, c container, exit *corev1.ContainerStateTerminated) Problem {
+	p := Problem{Summary: fmt.Sprint("exits with code ", exit.ExitCode), Detail: exit.Message, Failing: true}
+	if exit.Reason != "Error" && exit.Reason != "Completed" { // these only repeat the code, and the second sounds like a success
+		p.Summary = join(p.Summary, exit.Reason)
+	}
+	if exit.Reason != "OOMKilled" && (c.spec.LivenessProbe != nil || c.spec.StartupProbe != nil) {
+		p.Summary += ", by itself or after a failed liveness or startup probe"
+		return p // only the Events, which the default Command prints, say whether the kubelet has stopped it
+	}
+	if exit.ExitCode == 0 {
+		p.Summary += ", but has to keep running"
+	}
+	p.Command = fmt.Sprintf("kubectl logs %s -n %s -c %s --previous", pod.Name, pod.Namespace, c.status.Name)
+	return p
+}
+
+// describeProbe is for a probe that keeps its container from being ready. It names the port, which is all that a user knows of a
+// probe that a controller has added.
+func describeProbe(name string, probe *corev1.Probe, declared []corev1.ContainerPort) Problem {
+	var port, advice string
+	switch {
+	case probe.TCPSocket != nil:
+		port = probe.TCPSocket.Port.String()
+		advice = "The probe only connects. Check that the application listens on that port, and not only on localhost."
+	case probe.HTTPGet != nil:
+		port = probe.HTTPGet.Port.String()
+	case probe.GRPC != nil:
+		port = fmt.Sprint(probe.GRPC.Port)
+	default:
+		return Problem{Summary: name + " does not pass"}
+	}
+	for _, p := range declared {
+		if p.Name == port {
+			port = fmt.Sprint(p.ContainerPort)
+		}
+	}
+	return Problem{Summary: fmt.Sprintf("%s on port %s does not pass", name, port), Detail: advice}
 }
 
 // backoffReset is how long a container has to run until the kubelet forgets that it has crashed.
@@ -190,12 +228,6 @@ func configAdvice(message string) string {
 		return "Create what is missing, or change the spec."
 	}
 	return ""
-}
-
-func hasLivenessOrStartupProbe(pod *corev1.Pod, container string) bool {
-	return slices.ContainsFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool {
-		return c.Name == container && (c.LivenessProbe != nil || c.StartupProbe != nil)
-	})
 }
 
 // withoutNodeCounts reduces the scheduler's "0/3 nodes are available: 1 Insufficient memory, 2 Insufficient cpu. preemption: ..."
@@ -224,5 +256,10 @@ func condition(pod *corev1.Pod, conditionType corev1.PodConditionType) corev1.Po
 	return corev1.PodCondition{}
 }
 
-// join puts colons between parts, of which the last may be empty.
-func join(parts ...string) string { return strings.TrimSuffix(strings.Join(parts, ": "), ": ") }
+// join puts a colon between two parts, unless one is empty.
+func join(first, second string) string {
+	if first == "" || second == "" {
+		return first + second
+	}
+	return first + ": " + second
+}

@@ -42,7 +42,8 @@ func TestSummaryStaysTheSameWhileACauseLasts(t *testing.T) {
 	}
 	for _, cause := range causes {
 		t.Run(cause.Name, func(t *testing.T) {
-			want := Problem{Summary: "pod web-1: " + cause.Want, Command: "kubectl describe pod web-1 -n prod", Failing: cause.Failing}
+			want := Problem{Pod: "web-1", Summary: strings.Replace(cause.Want, "POD", "web-1", 1),
+				Command: "kubectl describe pod web-1 -n prod", Failing: cause.Failing}
 			if cause.Logs != "" {
 				want.Command = "kubectl logs web-1 -n prod -c " + cause.Logs + " --previous"
 			}
@@ -70,7 +71,7 @@ func TestMissingSecretIsReportedWithTheWayOut(t *testing.T) {
 
 		got := problemsOf(t, pod)
 
-		want := "pod web-1: container app: CreateContainerConfigError: " + message + "." + wantAdvice
+		want := message + ": CreateContainerConfigError (container app of pod web-1)." + wantAdvice
 		if len(got) != 1 || got[0].String() != want {
 			t.Errorf("got %v, want only %q", got, want)
 		}
@@ -108,8 +109,7 @@ func TestProblemsPicksThePodsThatMatter(t *testing.T) {
 			}
 			var got []string
 			for _, p := range problemsOf(t, pods...) {
-				name, _, _ := strings.Cut(strings.TrimPrefix(p.Summary, "pod "), ":")
-				got = append(got, name)
+				got = append(got, p.Pod)
 			}
 			if !slices.Equal(got, test.want) {
 				t.Errorf("got the pods %q, want %q", got, test.want)

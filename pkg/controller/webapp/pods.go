@@ -34,6 +34,9 @@ const (
 	podListTimeout = 10 * time.Second
 )
 
+// beforeCommand introduces the command with which a message about a pod ends.
+const beforeCommand = ". For more: "
+
 // checkPods returns why the pods of app are not ready, or "", and when to check again. d is the Deployment, or nil. It lists
 // the pods only if that is due and the rate limit allows it, and otherwise returns the cause that it has found last.
 func (c *Controller) checkPods(ctx context.Context, app *v1alpha1.WebApp, d *appsv1.Deployment) (cause string, _ controller.Result) {
@@ -74,8 +77,8 @@ func (c *Controller) findCause(ctx context.Context, app *v1alpha1.WebApp, previo
 		}
 	}
 	for _, p := range problems {
-		if p.Failing || time.Since(p.Created) >= podStartTime {
-			return status.Sanitize(strings.TrimSuffix(p.String(), ".") + ". For more: " + p.Command)
+		if p.Failing || time.Since(p.Since) >= podStartTime {
+			return status.Sanitize(strings.TrimSuffix(p.String(), ".") + beforeCommand + p.Command)
 		}
 	}
 	return ""
@@ -84,7 +87,7 @@ func (c *Controller) findCause(ctx context.Context, app *v1alpha1.WebApp, previo
 // reportedCause returns the result of findCause that is in the status of app, or "".
 func reportedCause(app *v1alpha1.WebApp) string {
 	ready := meta.FindStatusCondition(app.Status.Conditions, "Ready")
-	if ready == nil || ready.ObservedGeneration != app.Generation || !strings.HasPrefix(ready.Message, "pod ") {
+	if ready == nil || ready.ObservedGeneration != app.Generation || !strings.Contains(ready.Message, beforeCommand+"kubectl ") {
 		return ""
 	}
 	return ready.Message

@@ -163,7 +163,7 @@ func TestCauseIsWrittenOnlyWhenItChanges(t *testing.T) {
 		f.setPods(nil, podWith("web-b", crashed))
 		f.setDeployment("web", unavailable)
 		f.pass(time.Minute)
-		const cause = `pod web-b: container app exits with code 1 (Error). at 12:00\x1b[2J. For more: kubectl logs web-b -n prod`
+		const cause = `exits with code 1 (container app of pod web-b). at 12:00\x1b[2J. For more: kubectl logs web-b -n prod`
 		f.expectReady("web", "PodNotReady: "+cause)
 		f.expectEvent("Warning PodNotReady " + cause)
 
@@ -184,13 +184,13 @@ func TestCauseIsWrittenOnlyWhenItChanges(t *testing.T) {
 
 		f.setPods(nil, podWith("web-b", `state: {waiting: {reason: ErrImagePull}}`))
 		f.pass(time.Minute)
-		f.expectEvent("Warning PodNotReady pod web-b: container app cannot pull")
+		f.expectEvent("Warning PodNotReady cannot pull the image")
 
 		late := unavailable
 		late.Conditions = []appsv1.DeploymentCondition{{Type: "Progressing", Status: "False", Reason: "ProgressDeadlineExceeded"}}
 		f.setDeployment("web", late)
 		f.pass(0)
-		f.expectEvent("Warning ProgressDeadlineExceeded pod web-b: container app cannot pull")
+		f.expectEvent("Warning ProgressDeadlineExceeded cannot pull the image")
 
 		f.setDeployment("web", unobserved) // a fix
 		f.pass(0)
@@ -223,7 +223,7 @@ func TestSlowPodIsNamedOnlyAfterItHadTimeToStart(t *testing.T) {
 		f.pass(time.Second)
 		f.expectReady("web", "RollingOut")
 		f.pass(2 * minCheckInterval)
-		f.expectReady("web", "PodNotReady: pod web-a: container app has not started")
+		f.expectReady("web", "PodNotReady: not started: ContainerCreating (container app of pod web-a)")
 	})
 }
 

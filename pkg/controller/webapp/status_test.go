@@ -27,9 +27,6 @@ func TestMissingConfigMapIsReportedWithTheWayOut(t *testing.T) {
 // The Deployment is at generation 1 and wants 2 replicas.
 func TestRolloutStateFollowsTheDeploymentsStatus(t *testing.T) {
 	const complete = `conditions: [{type: Progressing, reason: NewReplicaSetAvailable}]`
-	podsRejected := func(message string) string {
-		return `conditions: [{type: ReplicaFailure, status: "True", reason: FailedCreate, message: ` + message + `}]`
-	}
 	for name, test := range map[string]struct {
 		status       string
 		wantReason   string
@@ -56,15 +53,6 @@ func TestRolloutStateFollowsTheDeploymentsStatus(t *testing.T) {
 			wantReason:   "ProgressDeadlineExceeded",
 			wantDegraded: true,
 		},
-		"pods are rejected": {
-			status:       `observedGeneration: 1, ` + podsRejected("violates PodSecurity"),
-			wantReason:   "FailedCreate",
-			wantDegraded: true,
-		},
-		"no ServiceAccount yet": {
-			status:     `observedGeneration: 1, ` + podsRejected("error looking up service account"),
-			wantReason: "FailedCreate",
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			deployment := parse[*appsv1.Deployment](`{metadata: {generation: 1}, spec: {replicas: 2}, status: {` + test.status + `}}`)
@@ -79,5 +67,48 @@ func TestRolloutStateFollowsTheDeploymentsStatus(t *testing.T) {
 				t.Errorf("got Degraded %t, want %t", got, test.wantDegraded)
 			}
 		})
+	}
+}
+
+// The messages are those of Kubernetes.
+func TestRejectedPodsAreDegradedOnlyIfThatLasts(t *testing.T) {
+	const (
+		forbidden = `pods "web-5d9c-x2x4q" is forbidden: `
+		subject   = ` (pods "web-5d9c-x2x4q" is forbidden)`
+		quota     = "exceeded quota: small, requested: pods=1, used: pods=3, limited: pods=3"
+	)
+	stateFor := func(message string, more ...appsv1.DeploymentCondition) status.State {
+		d := parse[*appsv1.Deployment](`{spec: {replicas: 2}}`)
+		d.Status.Conditions = append(more,
+			appsv1.DeploymentCondition{Type: "ReplicaFailure", Status: "True", Reason: "FailedCreate", Message: message})
+		return rolloutState(d, "")
+	}
+	for cause, want := range map[string]func(reason, message string) status.State{
+		`violates PodSecurity "restricted:latest": runAsNonRoot != true`: status.Degraded,
+		"failed quota: compute: must specify limits.cpu for: app":        status.Degraded,
+		"maximum cpu usage per Container is 1, but limit is 2":           status.Degraded,
+		quota: status.Waiting,
+		"status unknown for quota: small, resources: pods":                      status.Waiting,
+		`error looking up service account prod/a: serviceaccount "a" not found`: status.Waiting,
+		"no PriorityClass with name high was found":                             status.Waiting,
+		`pod rejected: RuntimeClass "gvisor" not found`:                         status.Waiting,
+	} {
+		if got, want := stateFor(forbidden+cause), want("FailedCreate", cause+subject); got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	for message, want := range map[string]func(reason, message string) status.State{
+		`admission webhook "policy.example.com" denied the request: no signature`:                  status.Degraded,
+		`Internal error occurred: failed calling webhook "policy.example.com": connection refused`: status.Waiting,
+		`Operation cannot be fulfilled on resourcequotas "small": the object has been modified`:    status.Waiting,
+	} {
+		if got, want := stateFor(message), want("FailedCreate", message); got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+
+	late := appsv1.DeploymentCondition{Type: "Progressing", Status: "False", Reason: "ProgressDeadlineExceeded"}
+	if got, want := stateFor(forbidden+quota, late), status.Degraded(late.Reason, quota+subject); got != want {
+		t.Errorf("past the deadline: got %v, want %v", got, want)
 	}
 }

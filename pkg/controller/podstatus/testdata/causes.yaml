@@ -1,7 +1,8 @@
 # Everyday reasons why a pod does not run, each with the statuses that a kubelet or the scheduler reports in turn while it
-# lasts. want is the Summary for all of them. hack/system writes the first of each to a real API server.
+# lasts. want is the Summary for all of them, with POD for the pod's name. hack/system writes the first of each to a real
+# API server.
 - name: image
-  want: container app cannot pull the image web:1.
+  want: cannot pull the image web:1 (container app of pod POD).
   failing: true
   statuses:
   - phase: Pending
@@ -16,7 +17,7 @@
     - {name: app, image: "web:1", state: {waiting: {reason: ImagePullBackOff, message: Back-off pulling image "web:1"}}}
 
 - name: secret-env
-  want: 'container app: CreateContainerConfigError: secret "db" not found.'
+  want: 'secret "db" not found: CreateContainerConfigError (container app of pod POD).'
   failing: true
   statuses:
   - phase: Pending
@@ -25,7 +26,7 @@
     - {name: app, state: {waiting: {reason: CreateContainerConfigError, message: secret "db" not found}}}
 
 - name: secret-volume
-  want: container app has not started (ContainerCreating), and may be waiting for a volume, its image or the network.
+  want: "not started: ContainerCreating (container app of pod POD)."
   statuses:
   - phase: Pending
     conditions: *notReady
@@ -33,7 +34,7 @@
     - {name: app, state: {waiting: {reason: ContainerCreating}}}
 
 - name: unschedulable
-  want: "Unschedulable: Insufficient cpu, Insufficient memory."
+  want: "Unschedulable: Insufficient cpu, Insufficient memory (pod POD)."
   failing: true
   statuses:
   - phase: Pending
@@ -52,7 +53,7 @@
       message: "0/5 nodes are available: 2 Insufficient cpu, 3 Insufficient memory."
 
 - name: crash
-  want: container app exits with code 1 (Error).
+  want: exits with code 1 (container app of pod POD).
   failing: true
   logs: app
   statuses:
@@ -74,7 +75,7 @@
     - {name: app, restartCount: 2, lastState: *error, state: {waiting: {reason: CrashLoopBackOff, message: back-off 20s restarting}}}
 
 - name: oom
-  want: container app exits with code 137 (OOMKilled).
+  want: "exits with code 137: OOMKilled (container app of pod POD)."
   failing: true
   logs: app
   statuses:
@@ -88,7 +89,7 @@
     - {name: app, restartCount: 1, lastState: *oom, state: {waiting: {reason: CrashLoopBackOff, message: back-off 10s restarting}}}
 
 - name: init-crash
-  want: init container migrate exits with code 1 (Error).
+  want: exits with code 1 (init container migrate of pod POD).
   failing: true
   logs: migrate
   spec: &withInit {initContainers: [{name: migrate, image: "web:1"}], containers: [{name: app, image: "web:1"}]}
@@ -106,7 +107,7 @@
     containerStatuses: *initializing
 
 - name: init-hang
-  want: init container migrate is still running.
+  want: still initializing (init container migrate of pod POD).
   spec: *withInit
   statuses:
   - phase: Pending
@@ -116,8 +117,10 @@
     containerStatuses: *initializing
 
 - name: readiness
-  want: container app runs, but has not passed its readiness or startup probe.
-  spec: *withInit
+  want: readiness probe on port 8080 does not pass (container app of pod POD).
+  spec:
+    initContainers: [{name: migrate, image: "web:1"}]
+    containers: [{name: app, image: "web:1", readinessProbe: {tcpSocket: {port: 8080}}}]
   statuses:
   - phase: Running
     conditions: *notReady
@@ -132,7 +135,7 @@
     - {name: app, restartCount: 1, lastState: *error, state: {running: {startedAt: "1999-01-01T00:00:00Z"}}}
 
 - name: liveness
-  want: container app exits with code 0 (Completed), by itself or after a failed liveness or startup probe.
+  want: exits with code 0, by itself or after a failed liveness or startup probe (container app of pod POD).
   failing: true
   spec: {containers: [{name: app, image: "web:1", livenessProbe: {tcpSocket: {port: 81}}}]}
   statuses:
@@ -144,3 +147,100 @@
     conditions: *notReady
     containerStatuses:
     - {name: app, restartCount: 4, lastState: *stopped, state: {waiting: {reason: CrashLoopBackOff, message: back-off 40s restarting}}}
+
+- name: exit-zero
+  want: exits with code 0, but has to keep running (container app of pod POD).
+  failing: true
+  logs: app
+  statuses:
+  - phase: Running
+    conditions: *notReady
+    containerStatuses:
+    - {name: app, state: *stopped}
+
+- name: startup
+  want: startup probe on port 3000 does not pass (container app of pod POD).
+  spec: &withProbes
+    containers:
+    - name: app
+      image: "web:1"
+      ports: [{name: web, containerPort: 3000}]
+      startupProbe: {httpGet: {port: web, path: /up}}
+      readinessProbe: {exec: {command: [check]}}
+  statuses:
+  - phase: Running
+    conditions: *notReady
+    containerStatuses:
+    - {name: app, started: false, state: *running}
+
+- name: readiness-after-startup
+  want: readiness probe does not pass (container app of pod POD).
+  spec: *withProbes
+  statuses:
+  - phase: Running
+    conditions: *notReady
+    containerStatuses:
+    - {name: app, started: true, state: *running}
+
+- name: sidecar-readiness
+  want: readiness probe on port 9901 does not pass (sidecar container proxy of pod POD).
+  spec: &withSidecar
+    initContainers:
+    - {name: proxy, image: "proxy:1", restartPolicy: Always, startupProbe: {tcpSocket: {port: 9900}}, readinessProbe: {grpc: {port: 9901}}}
+    containers: [{name: app, image: "web:1"}]
+  statuses:
+  - phase: Running
+    conditions: *notReady
+    initContainerStatuses:
+    - {name: proxy, started: true, state: *running}
+    containerStatuses:
+    - {name: app, ready: true, started: true, state: *running}
+
+- name: sidecar-startup
+  want: startup probe on port 9900 does not pass (sidecar container proxy of pod POD).
+  spec: *withSidecar
+  statuses:
+  - phase: Pending
+    conditions: *notReady
+    initContainerStatuses:
+    - {name: proxy, started: false, state: *running}
+    containerStatuses: *initializing
+
+- name: sidecar-crash
+  want: exits with code 1, by itself or after a failed liveness or startup probe (sidecar container proxy of pod POD).
+  failing: true
+  spec: *withSidecar
+  statuses:
+  - phase: Running
+    conditions: *notReady
+    initContainerStatuses:
+    - {name: proxy, restartCount: 3, lastState: *error, state: {waiting: {reason: CrashLoopBackOff, message: back-off 40s restarting}}}
+    containerStatuses:
+    - {name: app, ready: true, started: true, state: *running}
+
+- name: image-name
+  want: InvalidImageName (container app of pod POD).
+  failing: true
+  statuses:
+  - phase: Pending
+    conditions: *notReady
+    containerStatuses:
+    - {name: app, state: {waiting: {reason: InvalidImageName, message: 'Failed to apply default image tag "Web": must be lowercase'}}}
+
+- name: no-such-command
+  want: "exits with code 128: StartError (container app of pod POD)."
+  failing: true
+  logs: app
+  statuses:
+  - phase: Running
+    conditions: *notReady
+    containerStatuses:
+    - name: app
+      state: {waiting: {reason: RunContainerError}}
+      lastState:
+        terminated:
+          reason: StartError
+          exitCode: 128
+          message: >-
+            failed to create containerd task: failed to create shim task: OCI runtime create failed: runc create failed: unable to start
+            container process: error during container init: exec: "serve": executable file not found in $PATH

@@ -1,0 +1,68 @@
+package podstatus
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+)
+
+// Disruptions lists the pods that match a label selector, in one request, and returns what has happened to them in the last
+// 10 minutes that [Problems] no longer shows, latest first: the restarts of containers that are ready again, and evictions.
+// A workload that is Ready between two of these looks healthy otherwise. The only error is that of the request.
+func Disruptions(ctx context.Context, client coreclient.PodInterface, selector string) ([]Problem, error) {
+	list, err := client.List(ctx, metav1.ListOptions{LabelSelector: selector, Limit: maxPods})
+	if err != nil {
+		return nil, fmt.Errorf("list pods: %w", err)
+	}
+	var all []Problem
+	for _, pod := range list.Items {
+		if p, found := findEviction(&pod); found {
+			all = append(all, p)
+		} else if pod.DeletionTimestamp == nil {
+			all = append(all, findRestarts(&pod)...)
+		}
+	}
+	all = slices.DeleteFunc(all, func(p Problem) bool { return time.Since(p.Since) > backoffReset })
+	slices.SortStableFunc(all, func(a, b Problem) int { return b.Since.Compare(a.Since) })
+	return all, nil
+}
+
+// findEviction recognizes a pod that was evicted, preempted or otherwise stopped against the will of its controller.
+func findEviction(pod *corev1.Pod) (_ Problem, found bool) {
+	if target := condition(pod, corev1.DisruptionTarget); target.Status == corev1.ConditionTrue {
+		p := Problem{Summary: join("evicted", target.Reason), Detail: target.Message, Since: target.LastTransitionTime.Time}
+		return p.in(pod, ""), true
+	}
+	// The kubelet sets no such condition on a pod that has exceeded a limit of its own, such as that of an emptyDir. It may not set a
+	// reason either, and the phase is Succeeded if the containers have exited with 0.
+	hasEnded := pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
+	shouldRun := pod.Spec.RestartPolicy == corev1.RestartPolicyAlways && pod.DeletionTimestamp == nil
+	if !hasEnded || !shouldRun {
+		return Problem{}, false
+	}
+	p := Problem{Summary: "evicted", Detail: pod.Status.Message, Since: condition(pod, corev1.PodReady).LastTransitionTime.Time}
+	if reason := cmp.Or(pod.Status.Reason, "Evicted"); reason != "Evicted" {
+		p.Summary = join("stopped by the kubelet", reason)
+	}
+	return p.in(pod, ""), true
+}
+
+// findRestarts returns a Problem for each container or sidecar that is ready, and has been restarted.
+func findRestarts(pod *corev1.Pod) (restarts []Problem) {
+	for _, c := range containersOf(pod) {
+		exit := c.status.LastTerminationState.Terminated
+		if c.kind == initContainer || !c.status.Ready || exit == nil {
+			continue
+		}
+		p := describeExit(pod, c, exit)
+		p.Summary, p.Since = fmt.Sprintf("restart %d: %s", c.status.RestartCount, p.Summary), exit.FinishedAt.Time
+		restarts = append(restarts, p.in(pod, c.String()))
+	}
+	return restarts
+}
