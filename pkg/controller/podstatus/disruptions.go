@@ -33,7 +33,7 @@ func Disruptions(ctx context.Context, client coreclient.PodInterface, selector s
 	return all, nil
 }
 
-// findEviction recognizes a pod that was evicted, preempted or otherwise stopped against the will of its controller.
+// findEviction recognizes a pod that was evicted or preempted, or that the kubelet has rejected or terminated.
 func findEviction(pod *corev1.Pod) (_ Problem, found bool) {
 	if target := condition(pod, corev1.DisruptionTarget); target.Status == corev1.ConditionTrue {
 		p := Problem{Summary: join("evicted", target.Reason), Detail: target.Message, Since: target.LastTransitionTime.Time}

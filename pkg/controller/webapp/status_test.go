@@ -71,7 +71,7 @@ func TestRolloutStateFollowsTheDeploymentsStatus(t *testing.T) {
 }
 
 // The messages are those of Kubernetes.
-func TestRejectedPodsAreDegradedOnlyIfThatLasts(t *testing.T) {
+func TestRejectedPodsAreDegradedOnlyIfThatIsPermanent(t *testing.T) {
 	const (
 		forbidden = `pods "web-5d9c-x2x4q" is forbidden: `
 		subject   = ` (pods "web-5d9c-x2x4q" is forbidden)`
