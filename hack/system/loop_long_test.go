@@ -48,10 +48,18 @@ func (test loopCase) runInTime(t *testing.T) {
 		t.Errorf("got %d reconciles in the first minute and %d in the second, want at most 100 and 5", first, second)
 	}
 	removeCause()
-	converged, err := timeUntil(controller.DefaultMaxDelay+5*time.Second, c.hasConverged)
-	c.check("one backoff after the cause has gone", err)
+	const margin = 5 * time.Second
+	repaired, err := timeUntil(controller.DefaultMaxDelay+margin, c.isRepaired)
+	c.check("the child, one backoff after the cause has gone", err)
+	timeToEnd := margin
+	if test.repairsLoopingField {
+		timeToEnd += controller.DefaultMaxDelay
+	}
+	ended, err := timeUntil(timeToEnd, c.hasConverged)
+	c.check(fmt.Sprint("the key, ", timeToEnd, " after the repair"), err)
 
-	t.Logf("reported after %s, %d and %d reconciles a minute, converged after %s", seconds(reported), first, second, seconds(converged))
+	t.Logf("reported after %s, %d and %d reconciles a minute, repaired after %s, no longer failing %s later",
+		seconds(reported), first, second, seconds(repaired), seconds(ended))
 }
 
 // The Deployment controller answers each write of the spec with many of the status.

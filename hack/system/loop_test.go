@@ -130,6 +130,8 @@ type loopCase struct {
 	bug         func(context.Context, *plainController) error // a reconcile that loops by itself
 	otherWriter func(*fixture)                                // reacts to each change of a ConfigMap, or of the WebApp beside a bug
 	want        string                                        // with NS for the namespace
+
+	repairsLoopingField bool // once the cause has gone, by a write that counts as one more repetition
 }
 
 var loopCases = map[string]loopCase{
@@ -162,6 +164,8 @@ var loopCases = map[string]loopCase{
 			return errors.Join(c.ensureConfigMap(ctx, "child", timestamp()), errors.New("the dependency is down"))
 		},
 		want: "changes .data.value of ConfigMap NS/child, which triggers the next. It also fails: the dependency is down",
+
+		repairsLoopingField: true,
 	},
 	"another value": {
 		otherWriter: func(f *fixture) {
@@ -203,8 +207,12 @@ func (test loopCase) isReported(c *plainController) error {
 	return contains(failure(c.queue).Reason, strings.ReplaceAll(test.want, "NS", c.ns))
 }
 
+func (c *plainController) isRepaired() error {
+	return equal(c.cached(configMaps, "child", "data", "value"), "red")
+}
+
 func (c *plainController) hasConverged() error {
-	return errors.Join(equal(c.cached(configMaps, "child", "data", "value"), "red"), equal(failure(c.queue).Reason, ""))
+	return errors.Join(c.isRepaired(), equal(failure(c.queue).Reason, ""))
 }
 
 // TestLoopsInTime has the same cases, with limits of time.

@@ -226,6 +226,35 @@ func (test loopCase) run(t *testing.T, delay time.Duration) {
 	}
 }
 
+// Only the reconcile after it shows that a write was the last.
+func TestLoopEndsOneBackoffAfterItsFieldIsRepaired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		var isOver atomic.Bool
+		withoutJitter := workqueue.NewTypedItemExponentialFailureRateLimiter[cache.ObjectName](DefaultBaseDelay, DefaultMaxDelay)
+		k := startOneKey(t, c, Options{RateLimiter: withoutJitter}, func(ctx context.Context) (Result, error) {
+			if isOver.Load() {
+				c.ensure(ctx, "child", "time", "none")
+			} else {
+				c.write(ctx, "child", "time", time.Now().UnixNano())
+			}
+			return Result{}, nil
+		})
+		c.set("app", "spec", 1)
+		advance(5 * time.Minute)
+
+		isOver.Store(true)
+		advance(DefaultMaxDelay)
+		if value, result := c.get("child", "time"), k.failure().Result; value != "none" || result != ResultLoop {
+			t.Errorf("after one backoff: got the value %q and the result %q, want it repaired, and still a loop", value, result)
+		}
+		advance(DefaultMaxDelay)
+		if got := k.failure(); got.Result != "" {
+			t.Errorf("after two backoffs: got the failure %q, want none", got.Reason)
+		}
+	})
+}
+
 // tenTimesASecond calls edit for a minute, with jitter, so that edits meet reconciles at every point.
 func tenTimesASecond(edit func(n int)) {
 	for n := range 600 {
