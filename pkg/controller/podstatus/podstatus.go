@@ -182,7 +182,7 @@ func describeExit(pod *corev1.Pod, c container, exit *corev1.ContainerStateTermi
 		return p // only the Events, which the default Command prints, say whether the kubelet has stopped it
 	}
 	if exit.ExitCode == 0 {
-		p.Summary += ", but has to keep running"
+		p.Summary += ", but must keep running"
 	}
 	p.Command = fmt.Sprintf("kubectl logs %s -n %s -c %s --previous", pod.Name, pod.Namespace, c.status.Name)
 	return p

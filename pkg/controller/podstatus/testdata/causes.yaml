@@ -149,7 +149,7 @@
     - {name: app, restartCount: 4, lastState: *stopped, state: {waiting: {reason: CrashLoopBackOff, message: back-off 40s restarting}}}
 
 - name: exit-zero
-  want: exits with code 0, but has to keep running (container app of pod POD).
+  want: exits with code 0, but must keep running (container app of pod POD).
   failing: true
   logs: app
   statuses:
