@@ -3,7 +3,6 @@ package system
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -124,9 +123,6 @@ func TestKustomizationOfTheDocs(t *testing.T) {
 // kustomizeApplication builds a kustomization that has the manifests in webapp.yaml, and returns the objects by their kind.
 func kustomizeApplication(t *testing.T, manifests, kustomization string) map[string]*unstructured.Unstructured {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs to build kustomize: run without -short")
-	}
 	dir := t.TempDir()
 	if err := errors.Join(
 		os.CopyFS(dir+"/transformers", os.DirFS("../../manifests/transformers")),
@@ -137,7 +133,7 @@ func kustomizeApplication(t *testing.T, manifests, kustomization string) map[str
 		t.Fatal(err)
 	}
 	objects := map[string]*unstructured.Unstructured{}
-	for _, object := range comparableObjects(t, stdout(t, exec.Command(built(t, kustomizeProgram), "build", dir+"/base"))) {
+	for _, object := range comparableObjects(t, kustomizeBuild(t, dir+"/base")) {
 		o := &unstructured.Unstructured{Object: object.(map[string]any)}
 		objects[o.GetKind()] = o
 	}

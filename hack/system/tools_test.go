@@ -72,15 +72,20 @@ func built(t testing.TB, program func() (string, error)) string {
 // kustomize builds a kustomization that lies next to a copy of manifests/.
 func kustomize(t *testing.T, kustomization string) []byte {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs to build kustomize: run without -short")
-	}
 	dir := t.TempDir()
 	if err := os.CopyFS(dir+"/manifests", os.DirFS("../../manifests")); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(dir+"/kustomization.yaml", []byte(kustomization), 0o600); err != nil {
 		t.Fatal(err)
+	}
+	return kustomizeBuild(t, dir)
+}
+
+func kustomizeBuild(t *testing.T, dir string) []byte {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("needs to build kustomize: run without -short")
 	}
 	return stdout(t, exec.Command(built(t, kustomizeProgram), "build", dir))
 }
