@@ -48,18 +48,17 @@ func (test loopCase) runInTime(t *testing.T) {
 		t.Errorf("got %d reconciles in the first minute and %d in the second, want at most 100 and 5", first, second)
 	}
 	removeCause()
-	const margin = 5 * time.Second
-	repaired, err := timeUntil(controller.DefaultMaxDelay+margin, c.isRepaired)
+	limit := controller.DefaultMaxDelay + 5*time.Second
+	repaired, err := timeUntil(limit, c.isRepaired)
 	c.check("the child, one backoff after the cause has gone", err)
-	timeToEnd := margin
 	if test.repairsLoopingField {
-		timeToEnd += controller.DefaultMaxDelay
+		limit += controller.DefaultMaxDelay
 	}
-	ended, err := timeUntil(timeToEnd, c.hasConverged)
-	c.check(fmt.Sprint("the key, ", timeToEnd, " after the repair"), err)
+	ended, err := timeUntil(limit-repaired, c.hasConverged)
+	c.check(fmt.Sprintf("the key, %s after the cause has gone", limit), err)
 
-	t.Logf("reported after %s, %d and %d reconciles a minute, repaired after %s, no longer failing %s later",
-		seconds(reported), first, second, seconds(repaired), seconds(ended))
+	t.Logf("reported after %s, %d and %d reconciles a minute, repaired after %s, converged after %s",
+		seconds(reported), first, second, seconds(repaired), seconds(repaired+ended))
 }
 
 // The Deployment controller answers each write of the spec with many of the status.

@@ -131,7 +131,8 @@ type loopCase struct {
 	otherWriter func(*fixture)                                // reacts to each change of a ConfigMap, or of the WebApp beside a bug
 	want        string                                        // with NS for the namespace
 
-	repairsLoopingField bool // once the cause has gone, by a write that counts as one more repetition
+	// repairsLoopingField is true if the repair writes the field that was looping. The loop then ends one backoff later.
+	repairsLoopingField bool
 }
 
 var loopCases = map[string]loopCase{
