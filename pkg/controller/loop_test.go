@@ -226,7 +226,7 @@ func (test loopCase) run(t *testing.T, delay time.Duration) {
 	}
 }
 
-// Only the reconcile after it shows that a write was the last.
+// A repair that writes the looping field looks like one more repetition. Only the next reconcile shows that the loop has ended.
 func TestLoopEndsOneBackoffAfterItsFieldIsRepaired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
