@@ -35,7 +35,7 @@ func NewFor(config *rest.Config, example Object, resource schema.GroupVersionRes
 }
 
 // NewForNamespaces is NewFor for each of several different namespaces, which take the place of o.Namespace. Up to 50 of the
-// informers share a connection, and the first one that stops closes it for good. So run all of them with the same context.
+// informers share a connection, which closes for good once none of them runs. So run all of them with the same context.
 func NewForNamespaces(config *rest.Config, example Object, resource schema.GroupVersionResource, namespaces []string,
 	o Options) (informers []*Informer, _ error) {
 	o, config = o.withDefaults(), rest.CopyConfig(config)

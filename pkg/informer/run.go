@@ -49,10 +49,13 @@ func (i *Informer) begin(ctx context.Context) (_ context.Context, isFirst bool) 
 	return ctx, true
 }
 
-func (i *Informer) run(ctx context.Context) {
+func (i *Informer) run(lifetime context.Context) {
+	i.source.client.Connection.Acquire()
+	ctx, cancelRequests := context.WithCancel(lifetime)
 	i.background.Go(func() { // at once, because the Reflector waits for callbacks, and one of them may never return
-		<-ctx.Done()
-		i.source.client.Connection.Close()
+		<-lifetime.Done()
+		cancelRequests() // a context is done before those derived from it are, and a request that is not canceled would fail
+		i.source.client.Connection.Release()
 	})
 	i.background.Go(func() { i.source.client.RunProbes(ctx) })
 	i.background.Go(func() { i.runConsistencyChecks(ctx) })

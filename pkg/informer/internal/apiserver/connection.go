@@ -41,6 +41,7 @@ type Connection struct {
 	Host string
 
 	rest        *rest.RESTClient
+	users       atomic.Int32 // calls of Acquire without a Release
 	isClosed    atomic.Bool
 	dialer      *connrotation.Dialer // knows the open TCP connections
 	openWatches atomic.Int32
@@ -86,7 +87,7 @@ func Connect(config *rest.Config, version schema.GroupVersion) (*Connection, err
 	return c, nil
 }
 
-// dial closes a TCP connection that is established after Close. Go goes on dialing when the request is canceled.
+// dial closes a TCP connection that is established after the last Release. Go goes on dialing when the request is canceled.
 func (c *Connection) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := c.dialer.DialContext(ctx, network, address)
 	if err == nil && c.isClosed.Load() {
@@ -96,10 +97,16 @@ func (c *Connection) dial(ctx context.Context, network, address string) (net.Con
 	return conn, err
 }
 
-// Close closes the TCP connections for good, unless they are those of the config's Transport. Go would keep them for 90 seconds.
-func (c *Connection) Close() {
-	c.isClosed.Store(true)
-	c.dialer.CloseAll()
+// Acquire keeps the connection open until the caller calls Release.
+func (c *Connection) Acquire() { c.users.Add(1) }
+
+// Release undoes an Acquire. The last one closes the TCP connections for good, unless they are those of the config's Transport.
+// Go would keep them for 90 seconds.
+func (c *Connection) Release() {
+	if c.users.Add(-1) == 0 {
+		c.isClosed.Store(true)
+		c.dialer.CloseAll()
+	}
 }
 
 // closeSilent closes the connection of a silent watch. A proxy may respond to HTTP/2 pings on a connection whose backend
