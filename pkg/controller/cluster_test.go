@@ -57,6 +57,9 @@ func newCluster(t *testing.T) *cluster {
 }
 
 func sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 { // with -race, Go 1.26 can crash when two goroutines of a bubble receive at once from timers that are already due
+		return ctx.Err() == nil
+	}
 	select {
 	case <-ctx.Done():
 		return false
