@@ -1,0 +1,253 @@
+package hotloop
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// player feeds a Detector from a script. Each word of the script takes 10 ms:
+//
+//	run           a reconcile that an event has triggered
+//	due           a reconcile that is due
+//	fail          a reconcile that is due, and fails
+//	slow          a reconcile that takes ReactionTime
+//	queued        a reconcile that waits for a worker for ReactionTime
+//	run:FIELD     any of these, and it changes a field. Only the field "spec" raises the generation.
+//	run:same      it sends the patch that it always sends
+//	run:create    it creates the object again
+//	run:new       it creates an object with a new name
+//	run:delete    it deletes the object
+//	echo          the event of the latest write
+//	set:FIELD     another writer changes a field of the object
+//	delete        another writer deletes the object
+//	other         an event of another object
+//	wait          ReactionTime passes
+type player struct {
+	Detector
+	now         time.Time
+	uid, name   string
+	version     int
+	echo        Event
+	hasEnqueued bool // The result of Observe for the latest event.
+}
+
+func play(script string) *player {
+	p := &player{now: time.Now(), uid: "uid"}
+	for word := range strings.FieldsSeq(script) {
+		p.now = p.now.Add(10 * time.Millisecond)
+		switch verb, field, _ := strings.Cut(word, ":"); verb {
+		case "echo":
+			p.observe(p.echo)
+		case "set":
+			p.observe(p.change(field))
+		case "delete":
+			p.observe(p.change("delete"))
+		case "other":
+			p.observe(Event{UID: "other"})
+		case "wait":
+			p.now = p.now.Add(ReactionTime)
+		default:
+			p.reconcile(verb, field)
+		}
+	}
+	return p
+}
+
+// change changes the object, and returns the event for that.
+func (p *player) change(field string) Event {
+	isAdded := field == "new" || field == "create"
+	if isAdded {
+		p.uid += "+"
+	}
+	if field == "new" {
+		p.name += "+"
+	}
+	p.version++
+	return Event{
+		UID: p.uid, Name: p.name, ResourceVersion: fmt.Sprint(p.version), Fields: []string{field}, Trigger: field,
+		IsAdded: isAdded, IsDeleted: field == "delete", RaisesGeneration: field == "spec",
+	}
+}
+
+func (p *player) observe(e Event) {
+	e.Time = p.now
+	p.hasEnqueued = p.Observe(e)
+}
+
+func (p *player) reconcile(verb, field string) {
+	r := Reconcile{Enqueued: p.now, IsDue: verb == "due" || verb == "fail", HasFailed: verb == "fail"}
+	if verb == "queued" {
+		p.now = p.now.Add(ReactionTime)
+	}
+	r.Start = p.now
+	p.Begin()
+	if verb == "slow" {
+		p.now = p.now.Add(ReactionTime)
+	}
+	if field != "" {
+		p.echo, r.HasWritten = p.change(field), true
+	}
+	if field != "" && field != "delete" {
+		r.Writes = []Write{{SentAt: p.now, UID: p.uid, ResourceVersion: p.echo.ResourceVersion}}
+	}
+	if field == "same" {
+		r.Writes[0].PatchHash = 1
+	}
+	r.End = p.now
+	p.End(r)
+}
+
+// verdict returns "none", or the kind of echo that keeps the loop going.
+func (p *player) verdict() string {
+	switch cause := p.Suspicion(); {
+	case cause == nil:
+		return "none"
+	case cause.IsOwnWrite:
+		return "own write"
+	}
+	return "revert"
+}
+
+// rounds repeats a script often enough for a loop to be suspected.
+func rounds(script string) string { return strings.Repeat(script+" ", threshold+5) }
+
+func TestWhatIsSuspected(t *testing.T) {
+	for _, test := range []struct{ name, round, want string }{
+		{"each write triggers the next", "run:a echo", "own write"},
+		{"each write triggers the next, and the reconcile fails", "fail:a echo", "own write"},
+		{"each spec triggers the next, and gets a status", "run:spec echo set:status", "own write"},
+		{"a loop waits long for a worker", "queued:a echo", "own write"},
+		{"two handlers deliver each event of a loop", "run:a echo echo", "own write"},
+		{"another writer sets the field back", "run:a echo run set:a", "revert"},
+		{"another writer sets the field back, and the key resends its patch", "run:same echo set:same", "revert"},
+		{"another writer deletes the object", "run:create echo run delete", "revert"},
+		{"another writer changes the object, and then deletes it", "run:create echo set:status delete", "revert"},
+		{"the key deletes its own object", "run:create echo run:delete echo", "revert"},
+
+		{"a user edits another field", "run:a echo set:b", "none"},
+		{"a user edits the spec", "run:status echo set:spec", "none"},
+		{"a user edits the field more often than the key does", "run:a echo set:a set:a", "none"},
+		{"another object is busy", "run:a echo other", "none"},
+		{"the reconcile reads new work before its event arrives", "run:a other echo run", "none"},
+		{"one object after another is created", "run:new echo", "none"},
+		{"one object after another is created and deleted", "run:new echo delete", "none"},
+		{"a patch without effect returns a user's version", "run:same echo", "none"},
+		{"the key waits for the status before its next step", "run:spec echo run set:status", "none"},
+		{"a poller", "due:a echo run", "none"},
+		{"a poller that is late", "due:a echo", "none"},
+		{"a slow reconcile", "slow:a echo", "none"},
+		{"a slow watch", "run:a wait echo", "none"},
+		{"a slow other writer", "run:a echo run wait set:a", "none"},
+		{"a slow deleter", "run:create echo run wait delete", "none"},
+		{"repetitions that are far apart", "due:a echo run:a echo run wait", "none"},
+	} {
+		if got := play(rounds(test.round)).verdict(); got != test.want {
+			t.Errorf("%s: got the verdict %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
+// The detector's first reconcile is number 2 in the package comment.
+func TestLoopOfThePackageComment(t *testing.T) {
+	until := func(reconcile int) string { return strings.Repeat("run:a echo ", reconcile-1) }
+	for script, want := range map[string]state{
+		until(23):                                  counting,
+		until(24):                                  delayed,
+		until(24) + "wait due:a echo":              probing,
+		until(24) + "wait due:a echo run":          probing,
+		until(24) + "wait due:a echo run:a":        probing,
+		until(24) + "wait due:a echo run:a echo":   delayed,
+		until(24) + "wait due:a echo run wait due": counting,
+	} {
+		if got := play(script).state; got != want {
+			t.Errorf("%s: got the state %d, want %d", script, got, want)
+		}
+	}
+}
+
+func TestWhatHappensToASuspectedKey(t *testing.T) {
+	const own, fight, spec, recreate = "run:a echo", "run:a echo set:a", "run:spec echo", "run:delete echo run:create echo"
+	for _, test := range []struct {
+		name, round, then string
+		wantEnqueued      bool // by the last event
+		want              string
+	}{
+		{"an own write waits", own, "", false, "own write"},
+		{"a revert waits", fight, "", false, "revert"},
+		{"a reaction waits", spec, "set:status", false, "own write"},
+		{"an edit enqueues the key", own, "set:b", true, "own write"},
+		{"an edit does not end the delay", own, "set:b run:a echo", false, "own write"},
+		{"after the delay, one echo enqueues the key", own, "wait due:a echo", true, "own write"},
+		{"the echo after that waits", own, "wait due:a echo run:a echo", false, "own write"},
+		{"so does an echo that precedes the confirmation", spec, "wait due:spec echo run:spec set:status", false, "own write"},
+		{"a failure keeps its backoff", own, "wait fail:a echo", false, "own write"},
+		{"a failure without a write ends nothing", own, "wait fail wait due:a echo run:a echo", false, "own write"},
+		{"a repair is followed by the next delay at once", fight, "wait due:a echo", false, "revert"},
+		{"a deletion after a long delay is an echo", recreate, "wait wait due:delete echo run:create echo", false, "revert"},
+
+		{"the suspicion ends if the key stops writing", own, "wait due other", true, "none"},
+		{"it ends if the key writes only because time has passed", own, "wait due:a echo run wait due:a echo", true, "none"},
+		{"it ends if the other writer has left", fight, "wait due:a echo wait due other", true, "none"},
+		{"it ends if the key only writes new work", own, "wait due:a echo " + strings.Repeat("run:a other echo run ", 100), true, "none"},
+		{"it ends if the key only fails", own, "wait fail wait fail wait fail wait fail other", true, "none"},
+		{"it ends if a reconcile is slow", own, "slow:a echo", true, "none"},
+	} {
+		p := play(rounds(test.round) + test.then)
+
+		if got := p.verdict(); got != test.want || p.hasEnqueued != test.wantEnqueued {
+			t.Errorf("%s: got the verdict %q and an enqueued key: %t, want %q and %t",
+				test.name, got, p.hasEnqueued, test.want, test.wantEnqueued)
+		}
+	}
+}
+
+func TestEventDuringAReconcileWaitsForItsEnd(t *testing.T) {
+	for _, events := range []int{0, 1, MaxPerReconcile + 1} {
+		var d Detector
+		d.Begin()
+		for n := range events {
+			if got, want := d.Observe(Event{}), n == MaxPerReconcile; got != want {
+				t.Fatalf("event %d: got that it enqueues the key: %t, want %t", n, got, want)
+			}
+		}
+		if got, want := d.End(Reconcile{}), events > 0; got != want {
+			t.Errorf("after %d events: got that End enqueues the key: %t, want %t", events, got, want)
+		}
+	}
+}
+
+func TestOldObjectsAreForgotten(t *testing.T) {
+	p := play(strings.Repeat("run:new echo delete wait ", 100))
+
+	if got := len(p.history.objects) + len(p.history.deletions); got > 4 {
+		t.Errorf("got %d objects and deletions, want only those from the last two reconciles", got)
+	}
+}
+
+// EnqueueSelf drops the event of a write of the status, so that write is never confirmed.
+func TestUnconfirmedReconcilesAreBounded(t *testing.T) {
+	p := play("run:a echo " + strings.Repeat("due:a echo run:status ", 100))
+
+	if got := len(p.unconfirmed); got != threshold {
+		t.Errorf("got %d unconfirmed reconciles, want the latest %d", got, threshold)
+	}
+}
+
+func TestDelay(t *testing.T) {
+	for keys, shortest := range map[int]time.Duration{
+		1: 2 * time.Second, 5: 2 * time.Second, 25: 10 * time.Second, 1000: 29500 * time.Millisecond,
+	} {
+		seen := map[time.Duration]bool{}
+		for range 100 {
+			got := Delay(keys)
+			if seen[got] = true; got < shortest || got > shortest+500*time.Millisecond {
+				t.Fatalf("%d keys: got %v, want %v and up to 500ms more", keys, got, shortest)
+			}
+		}
+		if len(seen) == 1 {
+			t.Errorf("%d keys: got the same delay 100 times, want jitter", keys)
+		}
+	}
+}
