@@ -101,7 +101,8 @@ func (d *demo) loop(ctx context.Context) error {
 		}
 		fmt.Fprintf(d, "Steadwatch: %d writes   client-go: %d writes\n", ours.writes.Load(), stock.writes.Load())
 	}
-	fmt.Fprintln(d, "client-go goes on at its limit of 5 requests a second, and reports nothing. Steadwatch backs off, and says:")
+	fmt.Fprintln(d, "client-go goes on at its limit of 5 requests a second, and reports nothing.")
+	fmt.Fprintln(d, "Steadwatch slows the key down to about one reconcile a second, counts it as failing, and says:")
 	return d.until(ctx, func() (string, bool) {
 		for _, e := range queue.Entries() {
 			if e.Last.Loop != nil {

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -29,6 +31,7 @@ type cluster struct {
 	mu       sync.Mutex
 	version  int
 	objects  map[string]*corev1.ConfigMap
+	cache    map[string]*corev1.ConfigMap // The objects as the watch has delivered them.
 	handlers []cache.ResourceEventHandler
 	lag      time.Duration // of the watch
 	events   chan watchEvent
@@ -40,7 +43,11 @@ type watchEvent struct {
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{objects: map[string]*corev1.ConfigMap{}, events: make(chan watchEvent, 100_000)}
+	c := &cluster{
+		objects: map[string]*corev1.ConfigMap{},
+		cache:   map[string]*corev1.ConfigMap{},
+		events:  make(chan watchEvent, 100_000),
+	}
 	go func() {
 		for {
 			select {
@@ -70,6 +77,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 
 func (c *cluster) deliver(e watchEvent) {
 	c.mu.Lock()
+	c.cache[cmp.Or(e.after, e.before).Name] = e.after
 	handlers := slices.Clone(c.handlers)
 	c.mu.Unlock()
 	for _, h := range handlers {
@@ -96,23 +104,28 @@ func (c *cluster) setLag(lag time.Duration) {
 	c.lag = lag
 }
 
-// get returns a value of a ConfigMap, or "".
-func (c *cluster) get(name, field string) string {
+// get returns a value of a ConfigMap as a live read would, or "" if there is no such value.
+func (c *cluster) get(name, field string) string { return c.lookUp(c.objects, name, field) }
+
+// getCached returns a value of a ConfigMap as a lister would, or "" if there is no such value.
+func (c *cluster) getCached(name, field string) string { return c.lookUp(c.cache, name, field) }
+
+func (c *cluster) lookUp(objects map[string]*corev1.ConfigMap, name, field string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if o := c.objects[name]; o != nil {
+	if o := objects[name]; o != nil {
 		return o.Data[field]
 	}
 	return ""
 }
 
 // set is the write of a user. It creates the ConfigMap if necessary. Like the API server, it drops a write that changes nothing.
-func (c *cluster) set(name, field string, value any) (_ *corev1.ConfigMap, isCreated bool) {
+func (c *cluster) set(name, field string, value any) *corev1.ConfigMap {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.objects[name]
 	if before != nil && before.Data[field] == fmt.Sprint(value) {
-		return before, false
+		return before
 	}
 	c.version++
 	after := &corev1.ConfigMap{Data: map[string]string{}}
@@ -124,7 +137,7 @@ func (c *cluster) set(name, field string, value any) (_ *corev1.ConfigMap, isCre
 	after.Data[field], after.ResourceVersion = fmt.Sprint(value), strconv.Itoa(c.version)
 	c.objects[name] = after
 	c.events <- watchEvent{before, after, time.Now().Add(c.lag)}
-	return after, before == nil
+	return after
 }
 
 func (c *cluster) delete(name string) {
@@ -136,22 +149,30 @@ func (c *cluster) delete(name string) {
 	}
 }
 
-// write is set for a reconcile. The watch may deliver it before the response arrives.
+// write does what set does, as the request of a reconcile.
 func (c *cluster) write(ctx context.Context, name, field string, value any) {
+	send(ctx, http.MethodPatch, name, fmt.Sprintf(`{"data": {%q: "%v"}}`, field, value), func() any { return c.set(name, field, value) })
+}
+
+// remove does what delete does, as the request of a reconcile.
+func (c *cluster) remove(ctx context.Context, name string) {
+	send(ctx, http.MethodDelete, name, "", func() any {
+		c.delete(name)
+		return metav1.Status{}
+	})
+}
+
+// send passes a request through RecordWrites. serve runs halfway through requestTime and returns
+// the response, so the watch may deliver the change before the response arrives.
+func send(ctx context.Context, method, name, body string, serve func() any) {
 	server := roundTripperFunc(func(*http.Request) (*http.Response, error) {
 		time.Sleep(requestTime / 2)
-		o, isCreated := c.set(name, field, value)
+		result, err := json.Marshal(serve())
 		time.Sleep(requestTime / 2)
-		body, err := json.Marshal(o)
-		response := &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}
-		response.Header = http.Header{"Content-Type": {"application/json"}}
-		if isCreated {
-			response.StatusCode = http.StatusCreated
-		}
-		return response, err
+		header := http.Header{"Content-Type": {"application/json"}}
+		return &http.Response{StatusCode: http.StatusOK, Header: header, Body: io.NopCloser(bytes.NewReader(result))}, err
 	})
-	patch := fmt.Appendf(nil, `{"data": {%q: "%v"}}`, field, value)
-	request, err := http.NewRequestWithContext(ctx, http.MethodPatch, "/api/v1/namespaces/n/configmaps/"+name, bytes.NewReader(patch))
+	request, err := http.NewRequestWithContext(ctx, method, "/api/v1/namespaces/n/configmaps/"+name, strings.NewReader(body))
 	if err == nil {
 		_, err = RecordWrites(server).RoundTrip(request)
 	}

@@ -15,7 +15,7 @@ type State string
 // The states of a key.
 const (
 	Idle       State = "Idle"       // waits for an event, after a terminal error
-	Delayed    State = "Delayed"    // waits for its backoff or RequeueAfter
+	Delayed    State = "Delayed"    // waits for its backoff, its RequeueAfter or the delay of a hot loop
 	Queued     State = "Queued"     // waits for a worker
 	Processing State = "Processing" // is being reconciled
 )
@@ -34,6 +34,8 @@ type Entry struct {
 func (e Entry) Describe() string {
 	since, until := time.Since(e.Since).Round(time.Second), time.Until(e.Due).Round(time.Second)
 	switch {
+	case e.State == Delayed && e.Last.Loop != nil:
+		return fmt.Sprintf("requeued in %s, or on the next event that is not part of its hot loop", until)
 	case e.State == Delayed && e.Last.RetryAfter > 0:
 		return fmt.Sprintf("requeued in %s, or on the next event; its error asks for a delay of %s", until, e.Last.RetryAfter)
 	case e.State == Delayed:

@@ -230,12 +230,13 @@ func diagnoseError(last controller.Outcome, conditions []metav1.Condition) diagn
 func diagnoseLoop(loop controller.Loop) (verdict, string) {
 	switch {
 	case loop.Trigger.Type == controller.TriggerDeleted:
-		return blocked, "Find out in the API server's audit log who deletes it, and stop that. Until then it is missing during each " +
-			"backoff, whatever the status says."
+		return blocked, "The controller itself may be deleting it: look for DELETE among the writes of its reconciles. Otherwise, " +
+			"find out in the API server's audit log who deletes it. It can be missing during each delay, whatever the status says."
 	case loop.OwnWrite:
-		return broken, "This is a bug in the controller. A reconcile must write only what has changed, and no timestamp or random value."
+		return broken, "If the field holds a timestamp or a random value, this is a bug in the controller: a reconcile must write " +
+			"only what has changed. If the field records progress, the work goes on, but with a delay after every second step."
 	}
-	return blocked, "Let only one of the two set that field. Until then it has the other writer's value during each backoff."
+	return blocked, "Let only one of the two set that field. Until then it has the other writer's value during each delay."
 }
 
 // diagnoseStatus is for an object whose last reconcile has not failed.

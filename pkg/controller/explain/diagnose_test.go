@@ -229,9 +229,9 @@ func TestDiagnoseLoop(t *testing.T) {
 		loop controller.Loop
 		want verdict
 	}{
-		"This is a bug in the controller": {controller.Loop{Trigger: changed, OwnWrite: true}, broken},
-		"Let only one of the two":         {controller.Loop{Trigger: changed}, blocked},
-		"Find out":                        {controller.Loop{Trigger: controller.Trigger{Type: controller.TriggerDeleted}}, blocked},
+		"If the field holds a timestamp": {controller.Loop{Trigger: changed, OwnWrite: true}, broken},
+		"Let only one of the two":        {controller.Loop{Trigger: changed}, blocked},
+		"The controller itself may be":   {controller.Loop{Trigger: controller.Trigger{Type: controller.TriggerDeleted}}, blocked},
 	} {
 		last := controller.Outcome{Result: controller.ResultLoop, Reason: "hot loop", Loop: &test.loop, ConsecutiveFailures: 1}
 
