@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -24,19 +25,15 @@ import (
 	"k8s.io/client-go/restmapper"
 )
 
-// ApplyFile is Apply for a file, or for all files *.yaml of a folder except for
-// kustomization.yaml.
+// ApplyFile calls Apply for a file, or for the files *.yaml, *.yml and *.json in a directory, in
+// alphabetical order. It skips a kustomization and all subdirectories. A directory without any such
+// file is an error.
 func (c *ControlPlane) ApplyFile(ctx context.Context, path string) error {
-	files := []string{path}
-	if info, err := os.Stat(path); err == nil && info.IsDir() { // ReadFile reports a missing file
-		if files, err = filepath.Glob(filepath.Join(path, "*.yaml")); err != nil {
-			return err
-		}
+	files, err := manifestFiles(path)
+	if err != nil {
+		return err
 	}
 	for _, file := range files {
-		if filepath.Base(file) == "kustomization.yaml" {
-			continue
-		}
 		documents, err := os.ReadFile(file)
 		if err != nil {
 			return err
@@ -46,6 +43,29 @@ func (c *ControlPlane) ApplyFile(ctx context.Context, path string) error {
 		}
 	}
 	return nil
+}
+
+// manifestFiles returns the files that ApplyFile applies for a path.
+func manifestFiles(path string) (files []string, _ error) {
+	info, err := os.Stat(path)
+	if err != nil || !info.IsDir() {
+		return []string{path}, err
+	}
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, entry := range entries {
+		extension := filepath.Ext(entry.Name())
+		isManifest := slices.Contains([]string{".yaml", ".yml", ".json"}, extension) && entry.Name() != "kustomization"+extension
+		if isManifest && !entry.IsDir() {
+			files = append(files, filepath.Join(path, entry.Name()))
+		}
+	}
+	if len(files) == 0 {
+		return nil, fmt.Errorf("%s has no files *.yaml, *.yml or *.json: name the directory that holds the manifests themselves", path)
+	}
+	return files, nil
 }
 
 // Apply does what "kubectl apply --server-side --force-conflicts" does with YAML

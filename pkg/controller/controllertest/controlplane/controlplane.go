@@ -123,19 +123,24 @@ func (c *ControlPlane) start(ctx context.Context) error {
 // has created it follows, for removeAbandoned.
 const tempDirPrefix = "steadwatch-controlplane-"
 
-// makeDir creates Config.Dir or a temporary folder, and stores its absolute path.
+// makeDir creates Config.Dir or a temporary directory, stores its absolute path, and marks it as
+// the directory of a control plane.
 func (c *ControlPlane) makeDir() (err error) {
-	if c.config.Dir != "" {
-		if c.config.Dir, err = filepath.Abs(c.config.Dir); err != nil {
+	if c.config.Dir == "" {
+		if err := removeAbandoned(); err != nil {
 			return err
 		}
-		return os.MkdirAll(c.config.Dir, 0o700)
+		if c.config.Dir, err = os.MkdirTemp("", fmt.Sprintf("%s%d-", tempDirPrefix, os.Getpid())); err != nil {
+			return err
+		}
 	}
-	if err := removeAbandoned(); err != nil {
+	if c.config.Dir, err = filepath.Abs(c.config.Dir); err != nil {
 		return err
 	}
-	c.config.Dir, err = os.MkdirTemp("", fmt.Sprintf("%s%d-", tempDirPrefix, os.Getpid()))
-	return err
+	if err := os.MkdirAll(c.config.Dir, 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(c.file(markerFile), nil, 0o600)
 }
 
 // removeAbandoned ends the control planes that killed processes have left in
@@ -163,7 +168,9 @@ func (c *ControlPlane) Stop() {
 	for _, l := range c.links {
 		l.close()
 	}
-	_ = os.RemoveAll(c.config.Dir) // a folder that is left is no reason to fail a test
+	if hasMarker(c.config.Dir) { // Start may have failed because Config.Dir is somebody's file.
+		_ = os.RemoveAll(c.config.Dir) // A directory that is left is no reason to fail a test.
+	}
 }
 
 // Err returns an error for each process that has ended by itself, with the end of

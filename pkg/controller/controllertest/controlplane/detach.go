@@ -12,12 +12,22 @@ import (
 	"time"
 )
 
-// Down ends the control plane that a Start with Config.Detach has left in dir,
-// and removes dir.
+// markerFile is the name of an empty file that Start puts into the directory of a control plane. No
+// directory is removed without it.
+const markerFile = "steadwatch-controlplane"
+
+// Down ends the control plane that Start has left in dir because of Config.Detach, and removes dir.
+// It does nothing if dir does not exist. If Start has not created dir, Down returns an error.
 func Down(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return fmt.Errorf("controlplane: %w", err)
+	}
+	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if !hasMarker(dir) {
+		return fmt.Errorf("controlplane: %s is not the directory of a control plane, so nothing was removed", dir)
 	}
 	for {
 		ids, err := processIDs(dir)
@@ -35,6 +45,11 @@ func Down(dir string) error {
 		time.Sleep(50 * time.Millisecond)
 	}
 	return os.RemoveAll(dir)
+}
+
+func hasMarker(dir string) bool {
+	info, err := os.Stat(filepath.Join(dir, markerFile))
+	return err == nil && info.Mode().IsRegular() && info.Size() == 0
 }
 
 // processIDs lists the processes of the control plane in dir. Their command lines
