@@ -10,7 +10,8 @@
 // # Limits
 //
 //   - It is for tests only: it authenticates nobody, and lends its credentials to every user of this machine.
-//   - It understands watches in JSON and protobuf, but not in CBOR.
+//   - It understands watches in JSON and protobuf, but not in CBOR. A watch over a WebSocket can be
+//     frozen, delayed and ended, but ExpireWatches only ends it, and a freeze also holds back its pongs.
 //   - It holds back at most 256 events of a watch. The API server has to keep further ones, or end the watch.
 package faultproxy
 
@@ -57,7 +58,10 @@ type backend struct {
 }
 
 // connection is a connection of a client. The context of each request has it, under connectionKey.
-type connection struct{ backend backend }
+type connection struct {
+	conn    net.Conn
+	backend backend
+}
 
 type connectionKey struct{}
 
@@ -153,7 +157,7 @@ func (p *Proxy) accept(ctx context.Context, c net.Conn) context.Context {
 	next := p.backends[p.counts.Connections%len(p.backends)]
 	p.counts.Connections++
 	p.connections[c] = true
-	return context.WithValue(ctx, connectionKey{}, &connection{next})
+	return context.WithValue(ctx, connectionKey{}, &connection{c, next})
 }
 
 func (p *Proxy) forgetIfClosed(c net.Conn, state http.ConnState) {
@@ -171,6 +175,7 @@ func (p *Proxy) Close() {
 	server := p.server
 	p.mu.Unlock()
 	server.Close()
+	p.CutConnections() // The server no longer knows the connections that have become WebSockets.
 }
 
 // CutConnections closes all connections. New ones are accepted.
@@ -204,6 +209,12 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		Rewrite:   func(out *httputil.ProxyRequest) { out.SetURL(connectionOf(r).backend.url) },
 		Transport: roundTripper(p.roundTrip),
 		ErrorLog:  discard,
+		ModifyResponse: func(response *http.Response) error {
+			if response.StatusCode == http.StatusSwitchingProtocols { // The server will not report its end.
+				context.AfterFunc(r.Context(), func() { p.forgetIfClosed(connectionOf(r).conn, http.StateClosed) })
+			}
+			return nil
+		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			if errors.Is(err, errReset) {
 				panic(http.ErrAbortHandler)

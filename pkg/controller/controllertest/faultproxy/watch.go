@@ -71,18 +71,41 @@ func (p *Proxy) watch(r *http.Request) (*http.Response, error) {
 	}
 	r.Header.Del("Accept-Encoding") // so that the transport decompresses
 	response, err := send(r)
-	if err != nil || response.StatusCode != http.StatusOK {
+	isWebSocket := err == nil && response.StatusCode == http.StatusSwitchingProtocols
+	if err != nil || response.StatusCode != http.StatusOK && !isWebSocket {
 		return response, err
 	}
-	go w.receive(receiving, response.Body, strings.HasPrefix(response.Header.Get("Content-Type"), runtime.ContentTypeProtobuf))
+
+	fromServer, wire := response.Body, jsonLines
 	body, client := io.Pipe()
-	go p.deliver(w, client)
 	response.Body = body
+	if isWebSocket { // What the client sends, such as a ping, goes straight to the API server.
+		response.Body, wire = webSocketBody{body, fromServer.(io.Writer)}, webSocketFrames
+	} else if strings.HasPrefix(response.Header.Get("Content-Type"), runtime.ContentTypeProtobuf) {
+		wire = protobufMessages
+	}
+	go w.receive(receiving, fromServer, wire)
+	go p.deliver(w, client)
 	return response, nil
 }
 
+// wireFormat says how the events of a watch are framed.
+type wireFormat int
+
+const (
+	jsonLines wireFormat = iota
+	protobufMessages
+	webSocketFrames
+)
+
+// webSocketBody is the body of a response that switches protocols, to which a proxy can also write.
+type webSocketBody struct {
+	io.ReadCloser
+	io.Writer
+}
+
 // receive reads events from the API server until that ends the watch, or ctx ends.
-func (w *watch) receive(ctx context.Context, body io.ReadCloser, isProtobuf bool) {
+func (w *watch) receive(ctx context.Context, body io.ReadCloser, wire wireFormat) {
 	context.AfterFunc(ctx, func() { body.Close() })
 	queue := func(data []byte) {
 		select {
@@ -92,14 +115,14 @@ func (w *watch) receive(ctx context.Context, body io.ReadCloser, isProtobuf bool
 	}
 	reader := bufio.NewReader(body)
 	for {
-		data, err := readEvent(reader, isProtobuf)
+		data, err := readEvent(reader, wire)
 		if err != nil { // however it has ended, the client sees a regular end
 			break
 		}
 		queue(data)
 	}
-	if errors.Is(context.Cause(ctx), errExpired) {
-		queue(expiredEvent(isProtobuf))
+	if errors.Is(context.Cause(ctx), errExpired) && wire != webSocketFrames {
+		queue(expiredEvent(wire == protobufMessages))
 	}
 	queue(nil)
 }
@@ -133,10 +156,16 @@ func (p *Proxy) rulesOf(w *watch) []*rule {
 	return w.rules
 }
 
-// readEvent reads a line of JSON, or a protobuf message with the length that precedes it.
-func readEvent(r *bufio.Reader, isProtobuf bool) ([]byte, error) {
-	if !isProtobuf {
+// readEvent reads a line of JSON, or a protobuf message with the length that precedes it. From a
+// WebSocket it reads whatever has arrived, because holding back any bytes holds back their events.
+func readEvent(r *bufio.Reader, wire wireFormat) ([]byte, error) {
+	switch wire {
+	case jsonLines:
 		return r.ReadBytes('\n')
+	case webSocketFrames:
+		data := make([]byte, r.Size())
+		n, err := r.Read(data)
+		return data[:n], err
 	}
 	length, err := r.Peek(4)
 	if err != nil {
