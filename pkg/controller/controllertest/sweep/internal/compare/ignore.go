@@ -1,0 +1,72 @@
+package compare
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// IgnoreList holds the parsed entries of a scenario's ignore list.
+type IgnoreList []IgnoreEntry
+
+// IgnoreEntry is one entry of an IgnoreList.
+type IgnoreEntry struct {
+	Text       string // The entry as the user has written it.
+	expression *regexp.Regexp
+}
+
+// ParseIgnoreList parses entries that name an object ("ConfigMap/lock"), a field of any object
+// (".status.lastSync"), or both ("Foo/* .status.attempts"). A field includes everything below it,
+// and * stands for any text without a space.
+func ParseIgnoreList(entries []string) (list IgnoreList, _ error) {
+	const endOfField = `($|[ .\[(])`
+	for _, entry := range entries {
+		expression := strings.ReplaceAll(regexp.QuoteMeta(entry), `\*`, `\S*`)
+		switch object, _, hasPath := strings.Cut(entry, " "); {
+		case strings.HasPrefix(entry, "."), strings.HasPrefix(entry, "("):
+			expression = `\S+ ` + expression + endOfField
+		case !strings.Contains(object, "/"):
+			return nil, fmt.Errorf("ignore has %q: want Kind/name, .path or both, as in \"Foo/* .status.attempts\"", entry)
+		case hasPath:
+			expression += endOfField
+		default:
+			expression += `($| )`
+		}
+		list = append(list, IgnoreEntry{entry, regexp.MustCompile("^" + expression)})
+	}
+	return list, nil
+}
+
+// Matches reports whether the entry covers a field.
+func (e IgnoreEntry) Matches(f Field) bool { return e.expression.MatchString(f.String()) }
+
+// Matches reports whether any entry covers a field.
+func (l IgnoreList) Matches(f Field) bool {
+	return slices.ContainsFunc(l, func(e IgnoreEntry) bool { return e.Matches(f) })
+}
+
+// IgnoresChange reports whether all the changed fields of an object are ignored. If paths is empty,
+// the change is the object's creation or deletion.
+func (l IgnoreList) IgnoresChange(object string, paths []string) bool {
+	if len(paths) == 0 {
+		return l.Matches(Field{Object: object})
+	}
+	return !slices.ContainsFunc(paths, func(path string) bool { return !l.Matches(Field{object, path}) })
+}
+
+// Filter returns the findings that are not ignored, and the fields of the others.
+func (l IgnoreList) Filter(findings []Finding) (kept []Finding, ignored []Field) {
+	for _, f := range findings {
+		rollouts := Field{f.Object, Rollouts}
+		switch {
+		case l.Matches(f.Field):
+			ignored = append(ignored, f.Field)
+		case f.Kind == RolledOutByUpgrade && l.Matches(rollouts):
+			ignored = append(ignored, rollouts)
+		default:
+			kept = append(kept, f)
+		}
+	}
+	return kept, ignored
+}
