@@ -1,8 +1,10 @@
-// Command sweep tests any controller with a fault after every write, on a control plane of its own:
+// Command sweep tests any controller with a fault at every write, and tests its upgrade, on a control
+// plane of its own:
 //
 //	sweep scenario.yaml
 //
-// docs/sweep.md describes the file. The exit code is 0 without harm, 1 with harm, and 2 if the sweep could not run.
+// docs/sweep.md describes the file. The exit code is 0 without findings, 1 with findings, and 2 if
+// the sweep could not be completed.
 package main
 
 import (
@@ -19,19 +21,20 @@ import (
 )
 
 const (
-	exitHarm    = 1
-	exitFailure = 2 // as for an invalid flag
+	exitFindings = 1
+	exitFailure  = 2 // as for an invalid flag
 )
 
 func main() {
 	options := sweep.Options{Build: true, Progress: os.Stderr}
-	flag.Func("run", "play only the runs whose names match this `regexp`", func(expression string) (err error) {
+	flag.Func("run", "play only the runs whose names match this `regexp`, such as upgrade", func(expression string) (err error) {
 		options.Only, err = regexp.Compile(expression)
 		return err
 	})
+	flag.BoolVar(&options.Verbose, "v", false, "list everything in the report, such as all fields that were not compared")
 	flag.Usage = func() {
-		fmt.Fprintln(os.Stderr, "usage: sweep [-run REGEXP] SCENARIO.yaml\n\n"+
-			"The exit code is 0 without harm, 1 with harm, and 2 if the sweep could not run.")
+		fmt.Fprintln(os.Stderr, "usage: sweep [-v] [-run REGEXP] SCENARIO.yaml\n\n"+
+			"The exit code is 0 without findings, 1 with findings, and 2 if the sweep could not be completed.")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -41,13 +44,15 @@ func main() {
 	}
 
 	report, err := run(flag.Arg(0), options)
+	if report != nil { // After an error, it covers the runs that had finished.
+		fmt.Println(report)
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "sweep:", err)
 		os.Exit(exitFailure)
 	}
-	fmt.Println(report)
 	if len(report.Causes) > 0 {
-		os.Exit(exitHarm)
+		os.Exit(exitFindings)
 	}
 }
 

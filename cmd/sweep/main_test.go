@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"io"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,12 +17,16 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// TestMain lets the test binary stand in for the program.
+// TestMain lets the test binary stand in for the program, and for an operator.
 func TestMain(m *testing.M) {
-	if os.Getenv("RUN_SWEEP") == "" {
+	switch {
+	case os.Getenv("RUN_SWEEP") != "":
+		main()
+	case os.Getenv("RUN_OPERATOR") != "":
+		log.Fatal(runOperator(os.Getenv("RUN_OPERATOR")))
+	default:
 		os.Exit(m.Run())
 	}
-	main()
 }
 
 const (
@@ -53,18 +58,21 @@ func TestInvalidScenario(t *testing.T) {
 	for scenario, want := range map[string]string{
 		steps:      "controller.command: it is missing",
 		controller: "no steps",
-		"controller: {command: [./nothing]}\n" + steps:                         "nothing: no such file",
-		controller + steps + "stepz: []":                                       `unknown field "stepz"`,
-		controller + steps + "settle: 2x":                                      "settle: ",
-		controller + steps + "crds: [none]":                                    "crds: ",
-		controller + steps + "ignore: [status]":                                `ignore has "status"`,
-		controller + steps + "references: 1":                                   "references is 1",
-		controller + "steps: [{apply: none.yaml}]":                             "step 1: open ",
-		controller + "steps: [{want: " + configMap + "}]":                      "step 1: it has no object",
-		controller + "steps: [{apply: {kind: A}}]":                             "step 1: apply: document 1 is not an object",
-		controller + "steps: [{apply: {apiVersion: v1, kind: A}}]":             "no metadata.name",
-		controller + "steps: [{apply: &a " + configMap + ", delete: *a}]":      "more than one of",
-		controller + "steps: [{delete: " + configMap + ", propagation: Soon}]": `propagation is "Soon"`,
+		"controller: {command: [./nothing]}\n" + steps:                                "nothing: no such file",
+		controller + steps + "stepz: []":                                              `unknown field "stepz"`,
+		controller + steps + "settle: 2x":                                             "settle: ",
+		controller + steps + "crds: [none]":                                           "crds: ",
+		controller + steps + "ignore: [status]":                                       `ignore has "status"`,
+		controller + steps + "baselines: 1":                                           "baselines is 1",
+		controller + steps + "upgrade: {afterStep: 1}":                                "upgrade.previous.command: it is missing",
+		controller + steps + "upgrade: {previous: {command: ['true']}}":               "upgrade.afterStep is 0",
+		controller + steps + "upgrade: {previous: {command: ['true']}, crds: [none]}": "upgrade.crds: ",
+		controller + "steps: [{apply: none.yaml}]":                                    "step 1: open ",
+		controller + "steps: [{want: " + configMap + "}]":                             "step 1: it has no object",
+		controller + "steps: [{apply: {kind: A}}]":                                    "step 1: apply: document 1 is not an object",
+		controller + "steps: [{apply: {apiVersion: v1, kind: A}}]":                    "no metadata.name",
+		controller + "steps: [{apply: &a " + configMap + ", delete: *a}]":             "more than one of",
+		controller + "steps: [{delete: " + configMap + ", propagation: Soon}]":        `propagation is "Soon"`,
 	} {
 		cmd, stderr := command(t, scenario)
 		expectFailure(t, cmd.Run(), stderr, want)

@@ -22,13 +22,20 @@ type scenarioFile struct {
 	Controller  program  `json:"controller"`
 	Actor       *program `json:"actor"`
 	CRDs        []string `json:"crds"`
+	Upgrade     *upgrade `json:"upgrade"`
 	Steps       []step   `json:"steps"`
 	ClusterWide bool     `json:"clusterWide"`
 	Ignore      []string `json:"ignore"`
 	Settle      string   `json:"settle"`
-	Patience    string   `json:"patience"`
-	References  int      `json:"references"`
+	Timeout     string   `json:"timeout"`
+	Baselines   int      `json:"baselines"`
 	Parallel    int      `json:"parallel"`
+}
+
+type upgrade struct {
+	Previous  program  `json:"previous"`
+	CRDs      []string `json:"crds"`
+	AfterStep int      `json:"afterStep"`
 }
 
 type program struct {
@@ -36,7 +43,8 @@ type program struct {
 	Env     map[string]string `json:"env"`
 }
 
-// step has an object, the name of a file, or a list of those where sweep.Step has YAML.
+// step is a sweep.Step. In place of each string of YAML, it has an object, the name of a file, or a
+// list of objects and names.
 type step struct {
 	Apply       any                        `json:"apply"`
 	Patch       any                        `json:"patch"`
@@ -56,7 +64,7 @@ func readScenario(path string) (s sweep.Scenario, _ error) {
 	if err != nil {
 		return s, err
 	}
-	s = sweep.Scenario{ClusterWide: file.ClusterWide, Ignore: file.Ignore, References: file.References, Parallel: file.Parallel}
+	s = sweep.Scenario{ClusterWide: file.ClusterWide, Ignore: file.Ignore, Baselines: file.Baselines, Parallel: file.Parallel}
 	if s.Controller, err = file.Controller.find(dir); err != nil {
 		return s, fmt.Errorf("controller.command: %w", err)
 	}
@@ -68,14 +76,16 @@ func readScenario(path string) (s sweep.Scenario, _ error) {
 	if s.Settle, err = parseDuration(file.Settle); err != nil {
 		return s, fmt.Errorf("settle: %w", err)
 	}
-	if s.Patience, err = parseDuration(file.Patience); err != nil {
-		return s, fmt.Errorf("patience: %w", err)
+	if s.Timeout, err = parseDuration(file.Timeout); err != nil {
+		return s, fmt.Errorf("timeout: %w", err)
 	}
-	for _, crd := range file.CRDs {
-		if _, err := os.Stat(resolve(dir, crd)); err != nil {
-			return s, fmt.Errorf("crds: %w", err)
+	if s.CRDs, err = findFiles(dir, file.CRDs); err != nil {
+		return s, fmt.Errorf("crds: %w", err)
+	}
+	if file.Upgrade != nil {
+		if s.Upgrade, err = file.Upgrade.convert(dir); err != nil {
+			return s, fmt.Errorf("upgrade.%w", err)
 		}
-		s.CRDs = append(s.CRDs, resolve(dir, crd))
 	}
 	for i, step := range file.Steps {
 		converted, err := step.convert(dir)
@@ -115,6 +125,28 @@ func (p program) find(dir string) (sweep.Controller, error) {
 		return nil, err
 	}
 	return sweep.Program{Command: p.Command, Env: p.Env, Dir: dir}.Run, nil
+}
+
+func (u upgrade) convert(dir string) (_ *sweep.Upgrade, err error) {
+	converted := &sweep.Upgrade{AfterStep: u.AfterStep}
+	if converted.Previous, err = u.Previous.find(dir); err != nil {
+		return nil, fmt.Errorf("previous.command: %w", err)
+	}
+	if converted.CRDs, err = findFiles(dir, u.CRDs); err != nil {
+		return nil, fmt.Errorf("crds: %w", err)
+	}
+	return converted, nil
+}
+
+// findFiles resolves paths that are relative to dir, and checks that they exist.
+func findFiles(dir string, paths []string) (resolved []string, _ error) {
+	for _, path := range paths {
+		if _, err := os.Stat(resolve(dir, path)); err != nil {
+			return nil, err
+		}
+		resolved = append(resolved, resolve(dir, path))
+	}
+	return resolved, nil
 }
 
 func (s step) convert(dir string) (sweep.Step, error) {

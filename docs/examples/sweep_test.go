@@ -27,7 +27,7 @@ func newScenario(flags ...string) sweep.Scenario {
 	return sweep.Scenario{
 		Controller: sweep.Program{Command: append(command, flags...), Env: map[string]string{"RUN_PLATFORM": "sweep"}}.Run,
 		CRDs:       []string{"manifests/crd"},
-		Patience:   40 * time.Second, // the longest backoff is 30 seconds
+		Timeout:    40 * time.Second, // the longest backoff is 30 seconds
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 
 const goneBeforePods = "the WebApp is gone before its pods"
 
-// checkInvariants finds the harm that a correct final state hides.
+// checkInvariants finds the mistakes that a correct final state hides.
 func checkInvariants(before, after sweep.Objects) error {
 	b, a := sweepObjects{before}, sweepObjects{after}
 	return errors.Join(checkDrain(b, a), checkReady(b, a), checkListenerSet(b, a))

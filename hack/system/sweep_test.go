@@ -107,8 +107,8 @@ func newSweep(t *testing.T) sweep.Scenario {
 		built(t, controllerProgram), "--namespaces=$NAMESPACE", "--leader-election-namespace=$NAMESPACE", "--tls-secrets",
 		"--default-gateway=$NAMESPACE/public", "--health-probe-bind-address=", "--metrics-bind-address=", "--debug-bind-address=",
 	}}
-	const patience = 40 * time.Second // the longest backoff is 30 seconds
-	return sweep.Scenario{ControlPlane: control, Controller: program.Run, Invariant: checkInvariants, Patience: patience}
+	const timeout = 40 * time.Second // the longest backoff is 30 seconds
+	return sweep.Scenario{ControlPlane: control, Controller: program.Run, Invariant: checkInvariants, Timeout: timeout}
 }
 
 func TestSweep(t *testing.T) {

@@ -1,8 +1,9 @@
 package sweep_test
 
-// Each controller in this file has a bug that a controller in real use has had, and a correct twin.
+// Each controller in this file has a bug that a real controller has had, and a correct twin.
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,7 +24,7 @@ import (
 type bug struct {
 	controller func(c *toy, isBuggy bool) reconcileFunc
 	steps      []sweep.Step
-	run, harm  string // a run that shows the bug, and a line of its report
+	run, want  string // A run that shows the bug, and a line of its report.
 }
 
 var bugs = map[string]bug{
@@ -33,40 +34,48 @@ var bugs = map[string]bug{
 			{Patch: spec("v: '2'")},
 			{Delete: spec(""), NoFaults: true}, // a fault that lasts through it must not make the rollout look late
 		},
-		"step2-crash-after-update-ConfigMap-copy", `Deployment/web .spec.template in this step: got "not rolled out"`,
+		"step2-crash-after-update-ConfigMap-copy", "Deployment/web (rollouts): got no rollout in this step",
 	},
 	"edge-triggered": {
 		copyOnEdge, []sweep.Step{{Apply: spec("v: '1'")}, {Patch: spec("v: '2'")}},
-		"step2-down", `ConfigMap/copy .data.v: got "1", and without faults "2"`,
+		"step2-down", `ConfigMap/copy .data.v: got "1", expected "2"`,
 	},
 	"delete-handler": {
 		cleanUpInHandler, []sweep.Step{{Apply: spec("")}, {Delete: spec("")}},
-		"step2-down", "Secret/copy: exists only in the run with the fault",
+		"step2-down", "Secret/copy: exists, but is not expected",
 	},
 	"generate-name": {
 		createThenNote,
 		[]sweep.Step{{Apply: spec(""), Want: "{apiVersion: v1, kind: ConfigMap, metadata: {annotations: {issued: 'true'}}}"}},
-		"step1-crash-after-create-Secret-token", "Secret/token-*: created twice, and without faults once",
+		"step1-crash-after-create-Secret-token", "Secret/token-* (creations): got 2, expected 1",
 	},
 	"count-in-cache": {
 		oneJobAtATime, []sweep.Step{{Apply: spec("a: run")}, {Patch: spec("b: run")}},
-		"step1-late-jobs-batch", "Job/b: created once, and without faults never",
+		"step1-late-jobs-batch", "Job/b (creations): got 1, expected 0",
 	},
 	"create-or-update": {
 		finalizeByCreateOrUpdate, []sweep.Step{{Apply: spec("v: '1'")}, {Delete: spec(""), Gone: spec("")}},
-		"step2-catch-up-after-update-ConfigMap-spec", "ConfigMap/spec: created once, and without faults never",
+		"step2-catch-up-after-update-ConfigMap-spec", "ConfigMap/spec (creations): got 1, expected 0",
 	},
 	"sticky-condition": {
 		degradeAfterError, []sweep.Step{{Apply: spec("")}},
-		"step1-lost-after-create-Secret-copy", `ConfigMap/spec .metadata.annotations.degraded: got "true", and without faults none`,
+		"step1-lost-after-create-Secret-copy", `ConfigMap/spec .metadata.annotations.degraded: got "true", expected none`,
 	},
 	"delete-by-spec": {
 		stopPods, []sweep.Step{{Apply: spec("pods: '2'"), NoFaults: true}, {Patch: spec("pods: '1'")}, {Patch: spec("stopped: 'true'")}},
-		"step2-down-for-two-steps", "Pod/pod-1: exists only in the run with the fault",
+		"step2-down-for-two-steps", "Pod/pod-1: exists, but is not expected",
 	},
 	"roll-at-first-sight": {
 		rollAtFirstSight, []sweep.Step{{Apply: deployment + "\n---\n" + spec("v: '1'")}},
-		"step1-restart", "Deployment/web: rolled out twice, and without faults once",
+		"step1-restart", "Deployment/web (rollouts): got 2, expected 1",
+	},
+	"remember-before-write": {
+		rememberBeforeWrite, []sweep.Step{{Apply: spec("v: '1'"), NoFaults: true}, {Patch: spec("v: '2'")}},
+		"step2-failed-update-ConfigMap-copy", `ConfigMap/copy .data.v: got "1", expected "2"`,
+	},
+	"failed-read-is-empty": {
+		pruneByList, []sweep.Step{{Apply: spec("v: '1'"), NoFaults: true}, {Patch: spec("v: '2'")}},
+		"step2-failed-list-configmaps-metadata-name-spec", "Secret/copy (deletions): got 1, expected 0",
 	},
 }
 
@@ -247,5 +256,35 @@ func rollAtFirstSight(c *toy, isBuggy bool) reconcileFunc {
 		}
 		seen = spec.Data["v"]
 		return c.markPods(now())
+	}
+}
+
+// rememberBeforeWrite skips a version that it has handled already. A write whose response is lost
+// does not show the bug, because that write has been stored.
+func rememberBeforeWrite(c *toy, isBuggy bool) reconcileFunc {
+	handled := ""
+	return func(spec *corev1.ConfigMap) error {
+		if handled == spec.Data["v"] {
+			return nil
+		}
+		_, err := c.ensureCopy(spec)
+		if err == nil || isBuggy {
+			handled = spec.Data["v"]
+		}
+		return err
+	}
+}
+
+// pruneByList deletes the Secret "copy" if a live list shows that its owner is gone.
+func pruneByList(c *toy, isBuggy bool) reconcileFunc {
+	return func(*corev1.ConfigMap) error {
+		owners, err := c.configMaps.List(c.ctx, metav1.ListOptions{FieldSelector: "metadata.name=spec"})
+		if err != nil && !isBuggy {
+			return err
+		}
+		if len(owners.Items) == 0 {
+			return errors.Join(err, c.deleteCopy())
+		}
+		return c.ensureSecret(named("copy"))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -24,7 +25,7 @@ var (
 	secrets    = schema.GroupVersionResource{Version: "v1", Resource: "secrets"}
 )
 
-// objectKey says where an object is. Without a name it stands for a collection.
+// objectKey identifies an object. A key without a name stands for a collection.
 type objectKey struct {
 	resource        schema.GroupVersionResource
 	namespace, name string
@@ -74,7 +75,7 @@ func (c *cluster) keyOf(o *unstructured.Unstructured, defaultNamespace string) (
 	return key, nil
 }
 
-// isNamespaced is false for a resource that the API server does not have.
+// isNamespaced reports whether a resource is namespaced. It returns false for an unknown resource.
 func (c *cluster) isNamespaced(resource schema.GroupVersionResource) bool {
 	kind, err := c.mapper.KindFor(resource)
 	if err != nil {
@@ -91,7 +92,7 @@ func (c *cluster) hasStatusSubresource(resource schema.GroupVersionResource) boo
 	return err == nil && slices.ContainsFunc(list.APIResources, isStatus)
 }
 
-// get returns nil if there is no such object.
+// get returns an object, or nil if it does not exist.
 func (c *cluster) get(ctx context.Context, key objectKey) (*unstructured.Unstructured, error) {
 	o, err := c.clientFor(key).Get(ctx, key.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -100,11 +101,37 @@ func (c *cluster) get(ctx context.Context, key objectKey) (*unstructured.Unstruc
 	return o, err
 }
 
-func (c *cluster) createNamespace(ctx context.Context, name string) error {
+func (c *cluster) createNamespace(ctx context.Context, name string) (*unstructured.Unstructured, error) {
 	o := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Namespace"}}
 	o.SetName(name)
-	_, err := c.client.Resource(namespaces).Create(ctx, o, metav1.CreateOptions{})
-	return err
+	return c.client.Resource(namespaces).Create(ctx, o, metav1.CreateOptions{})
+}
+
+// list returns the objects of a key's resource and namespace.
+func (c *cluster) list(ctx context.Context, key objectKey) (objects Objects, _ error) {
+	list, err := c.clientFor(key).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for i := range list.Items {
+		objects = append(objects, &list.Items[i])
+	}
+	return objects, nil
+}
+
+// currentRevision returns the revision of etcd. Every later write gets a higher resourceVersion.
+func (c *cluster) currentRevision(ctx context.Context) (int64, error) {
+	list, err := c.client.Resource(namespaces).List(ctx, metav1.ListOptions{Limit: 1})
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(list.GetResourceVersion(), 10, 64)
+}
+
+// preferredVersion returns a resource in the version that the API server prefers now.
+func (c *cluster) preferredVersion(resource schema.GroupVersionResource) (schema.GroupVersionResource, error) {
+	c.mapper.Reset()
+	return c.mapper.ResourceFor(resource.GroupResource().WithVersion(""))
 }
 
 // remove deletes an object at once, whatever finalizers it has.

@@ -1,5 +1,6 @@
-// Package sweep tests a controller with a fault after every write. It plays a scenario on a real control plane, first without
-// faults, then once for each fault, and compares the outcomes:
+// Package sweep tests a controller with a fault at every request that matters. It plays a scenario
+// on a real control plane, first without faults and then once for each fault, and compares the
+// results:
 //
 //	func TestSweep(t *testing.T) {
 //		sweep.Test(t, sweep.Scenario{
@@ -13,15 +14,33 @@
 //		})
 //	}
 //
-// It sees only the controller's requests, so the controller's library and language do not matter. Whatever else the
-// controller calls, such as a cloud's API, it really calls, in every run. docs/sweep.md is the guide, and lists the faults, what
-// counts as harm and what a sweep cannot find. The method is that of Sieve (Sun et al., OSDI 2022).
+// With [Scenario.Upgrade], it also tests that the controller can take over from its previous version
+// without restarting any workload.
+//
+// The sweep sees only the controller's requests, so the controller's library and language do not
+// matter. Whatever else the controller calls, such as a cloud's API, it really calls, in every run.
+// docs/sweep.md is the guide. It lists the faults, what counts as a finding, and what a sweep cannot
+// find. The method follows Sieve (Sun et al., OSDI 2022).
 //
 // # Files
 //
-// scenario.go and program.go have what a test supplies. sweep.go plays the reference runs, and then a run for each fault of
-// fault.go. run.go plays one run: it takes the steps (step.go), runs the controller behind a proxy (instance.go), and waits until
-// all is at rest (activity.go). observer.go sees the controller's requests and notes its writes in journal.go, while recorder.go
-// watches their results. After each step, judge.go compares the state (state.go) with that of the references (reference.go).
-// report.go groups the differences by cause, and redact.go hides Secrets in it.
+// The user's side:
+//
+//	scenario.go, step.go, program.go   what a test supplies
+//	sweep.go                           plays the baseline runs, and then a run for each fault
+//	baseline.go, fault.go              find the requests that those runs share, and list the faults
+//	result.go, report.go, redact.go    print the results, without the data of Secrets
+//
+// One run:
+//
+//	run.go                    sets up its namespace, and starts and stops the controller (instance.go)
+//	play.go, upgrade.go       go through the steps, with a fault or with an upgrade
+//	user.go                   takes a step, and checks what the step wants
+//	observer.go, request.go   see the controller's requests, and record them in requestlog.go and trace.go
+//	injector.go               injects the fault into those requests
+//	recorder.go               keeps every version of the objects
+//	activity.go               waits until the cluster is idle
+//	checker.go                checks the state after each step
+//
+// The package internal/compare normalizes, compares and groups, and does no I/O.
 package sweep

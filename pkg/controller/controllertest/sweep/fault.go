@@ -5,149 +5,166 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// fault is what goes wrong in a run. Its zero value is no fault.
+// fault describes what goes wrong in a run. The zero value is no fault.
 type fault struct {
 	name  string
 	step  int
-	after *writeID // it strikes after this write, or with nil before the step
+	start start
+	write writeID // The write for afterWrite and insteadOfWrite.
+	read  readID  // The read for insteadOfRead.
 
-	restart bool   // instead, the controller restarts when it is at rest after the step
-	crash   bool   // the controller is down while the fault lasts
-	lose    bool   // the response to the write
-	late    string // the resource whose watches deliver nothing while the fault lasts, or allResources
-	until   end
+	crashes       bool   // The controller is down while the fault lasts.
+	losesResponse bool   // The write is stored, but the controller gets a timeout.
+	lateWatches   string // The resource whose watches deliver nothing while the fault lasts.
+	end           end
 }
 
-const allResources = "all"
+// These values of fault.lateWatches are not the name of a resource.
+const (
+	allResources    = "all"
+	writtenResource = "written" // listFaults replaces this with the resource of the write.
+)
+
+// start says when a fault is injected.
+type start int
+
+const (
+	never          start = iota
+	beforeStep           // Before the user takes the step.
+	afterStep            // When the controller is at rest after the step.
+	afterWrite           // When the API server has stored the write.
+	insteadOfWrite       // The write gets a 500, and is not stored.
+	insteadOfRead        // The read gets a 500.
+	atUpgrade            // Another version takes over after the step.
+)
 
 // end says when a fault ends.
 type end int
 
 const (
 	atOnce      end = iota
-	nextRequest     // during the controller's next request, and so in the middle of a reconcile; or else atRest
-	atRest
-	nextStep // when the user has also taken the next step, and all is at rest again
+	nextRequest     // During the controller's next request, or at rest if it sends none.
+	atRest          // When the cluster is idle.
+	nextStep        // When the user has also taken the next step, and the cluster is idle again.
 )
 
-// faultsOfWrites are the faults that follow each write. A late of "written" stands for the resource of the write.
-var faultsOfWrites = []fault{
-	{name: "crash", crash: true},
-	{name: "lost", lose: true},
-	{name: "late", late: "written", until: atRest},
-	{name: "catch-up", late: "written", until: nextRequest},
-	{name: "lost-late", lose: true, late: "written", until: nextStep},
-	{name: "down", crash: true, until: nextStep},
-	{name: "late-all", late: allResources, until: nextStep},
+// writeFaults lists the faults that are tried for each write.
+var writeFaults = []fault{
+	{name: "crash-after", start: afterWrite, crashes: true},
+	{name: "lost-after", start: afterWrite, losesResponse: true},
+	{name: "failed", start: insteadOfWrite},
+	{name: "late-after", start: afterWrite, lateWatches: writtenResource, end: atRest},
+	{name: "catch-up-after", start: afterWrite, lateWatches: writtenResource, end: nextRequest},
+	{name: "lost-late-after", start: afterWrite, losesResponse: true, lateWatches: writtenResource, end: nextStep},
+	{name: "down-after", start: afterWrite, crashes: true, end: nextStep},
+	{name: "late-all-after", start: afterWrite, lateWatches: allResources, end: nextStep},
 }
 
-// skipFault makes the controller miss a step entirely: it is down during that one and the next.
+// skipFault returns the fault that makes the controller skip a step entirely, because it is down
+// during that step and the next.
 func skipFault(step int) fault {
-	return fault{name: fmt.Sprintf("step%d-down-for-two-steps", step+1), step: step, crash: true, until: nextStep}
+	name := fmt.Sprintf("step%d-down-for-two-steps", step+1)
+	return fault{name: name, step: step, start: beforeStep, crashes: true, end: nextStep}
 }
 
-// listFaults returns a fault for each run, simplest first for each step.
-func listFaults(steps []Step, ref *reference) (faults []fault) {
+// listFaults returns one fault for each run, given the requests that all baseline runs have sent.
+func listFaults(steps []Step, common commonRequests) (faults []fault) {
 	for n, step := range steps {
 		if step.NoFaults {
 			continue
 		}
 		isLast := n == len(steps)-1
 		add := func(f fault) {
-			f.step, f.name = n, fmt.Sprintf("step%d-%s", n+1, f.name)
+			f.step, f.name = n, fmt.Sprintf("step%d-%s", n+1, toName(f.name))
 			for slices.ContainsFunc(faults, func(other fault) bool { return other.name == f.name }) {
-				f.name += "-other" // the names of two objects differ only in punctuation
+				f.name += "-other" // The names of two objects differ only in their punctuation.
 			}
 			faults = append(faults, f)
 		}
-		add(fault{name: "restart", restart: true})
-		add(fault{name: "down", crash: true, until: atRest})
+
+		add(fault{name: "restart", start: afterStep, crashes: true})
+		add(fault{name: "down", start: beforeStep, crashes: true, end: atRest})
 		if !isLast {
 			faults = append(faults, skipFault(n))
 		}
-		for _, resource := range append(sets.List(ref.watched), allResources) {
-			add(fault{name: "late-" + toName(resource), late: resource, until: nextStep})
+		for _, resource := range append(sets.List(common.watched), allResources) {
+			add(fault{name: "late-" + resource, start: beforeStep, lateWatches: resource, end: nextStep})
 		}
-		for _, w := range ref.writes {
-			for _, f := range faultsOfWrites {
-				isUnwatched := f.late == "written" && !ref.watched.Has(w.resource)
-				needsNextStep := f.until == nextStep && !f.lose // without one it is the same as another fault
-				if w.step != n || isUnwatched || isLast && needsNextStep {
-					continue
+		for _, w := range common.writes {
+			if w.step == n {
+				for _, f := range faultsOfWrite(w, common.watched.Has(w.resource), isLast) {
+					add(f)
 				}
-				if f.late == "written" {
-					f.late = w.resource
-				}
-				f.after, f.name = &w, f.name+"-after-"+w.name()
-				add(f)
+			}
+		}
+		for _, read := range common.reads {
+			if read.step == n {
+				add(fault{name: "failed-" + read.String(), start: insteadOfRead, read: read})
 			}
 		}
 	}
 	return faults
 }
 
-func (w writeID) name() string {
-	name := toName(w.verb + " " + w.object + " " + w.part)
-	if w.nth > 1 {
-		name += fmt.Sprint("-", w.nth)
+// faultsOfWrite returns the writeFaults that make sense for one write.
+func faultsOfWrite(w writeID, isWatched, isInLastStep bool) (faults []fault) {
+	for _, f := range writeFaults {
+		needsNextStep := f.end == nextStep && !f.losesResponse // It would repeat another fault otherwise.
+		if f.lateWatches == writtenResource && !isWatched || needsNextStep && isInLastStep {
+			continue
+		}
+		if f.lateWatches == writtenResource {
+			f.lateWatches = w.resource
+		}
+		f.write, f.name = w, f.name+"-"+w.String()
+		if w.nth > 1 {
+			f.name += fmt.Sprint("-", w.nth)
+		}
+		faults = append(faults, f)
 	}
-	return name
+	return faults
 }
 
 var punctuation = regexp.MustCompile(`[^A-Za-z0-9]+`)
 
-// toName returns a text that needs no quoting in a shell or in go test's -run.
+// toName turns a text into a name that needs no quoting in a shell or in go test's -run.
 func toName(text string) string { return strings.Trim(punctuation.ReplaceAllString(text, "-"), "-") }
 
-// describe says what happens when the fault strikes.
+// describe says what happens when the fault is injected.
 func (f fault) describe() string {
 	var parts []string
 	switch {
-	case f.restart:
+	case f.start == atUpgrade:
+		parts = append(parts, "the CRDs are updated, and the new version takes over")
+	case f.start == insteadOfWrite:
+		parts = append(parts, f.write.String()+" fails with status 500, and is not stored")
+	case f.start == insteadOfRead:
+		parts = append(parts, f.read.String()+" fails with status 500")
+	case f.crashes && f.start == afterStep:
 		parts = append(parts, "the controller crashes at rest")
-	case f.crash && f.after != nil:
+	case f.crashes && f.start == afterWrite:
 		parts = append(parts, "the controller crashes before it has the response")
-	case f.crash:
+	case f.crashes:
 		parts = append(parts, "the controller goes down")
-	case f.lose:
+	case f.losesResponse:
 		parts = append(parts, "the controller gets a timeout instead of the response")
 	}
-	if f.late == allResources {
+	if f.lateWatches == allResources {
 		parts = append(parts, "all watches fall behind")
-	} else if f.late != "" {
-		parts = append(parts, "the watch of "+f.late+" falls behind")
+	} else if f.lateWatches != "" {
+		parts = append(parts, "the watch of "+f.lateWatches+" falls behind")
 	}
 	return strings.Join(parts, ", and ")
 }
 
-// faultState says how far the fault of a run has got. The run and the controller's requests share it.
-type faultState struct {
-	mu        sync.Mutex
-	hasStruck bool
-	catchUp   func() // while watches are late
-}
-
-func (s *faultState) strike(catchUp func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.hasStruck, s.catchUp = true, catchUp
-}
-
-func (s *faultState) struck() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.hasStruck
-}
-
-// takeCatchUp returns the function that lets late watches catch up, to its first caller. Others get nil.
-func (s *faultState) takeCatchUp() (catchUp func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	catchUp, s.catchUp = s.catchUp, nil
-	return catchUp
+// complexity returns a number that is lower for a fault whose trace is easier to follow.
+func (f fault) complexity() int {
+	if f.lateWatches != "" {
+		return 2*int(f.end) + 1
+	}
+	return 2 * int(f.end)
 }

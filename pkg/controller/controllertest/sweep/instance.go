@@ -12,8 +12,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
-// instance is a Controller from its start to its crash. It has a proxy of its own, so nothing that it leaves running can reach the
-// API server afterwards.
+// instance is a Controller from its start to its crash. It has a proxy of its own, so no goroutine
+// that it leaves behind can reach the API server afterwards.
 type instance struct {
 	ctx   context.Context
 	crash context.CancelFunc
@@ -21,14 +21,15 @@ type instance struct {
 	done  chan struct{}
 }
 
-// interceptor answers a request of an instance, which it may change and pass on to next.
+// interceptor responds to a request of an instance. It may change the request and pass it on to next.
 type interceptor func(i *instance, r *http.Request, next http.RoundTripper) (*http.Response, error)
 
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// startInstance calls controller, and again each time that it returns by itself, after onExit.
+// startInstance runs a controller in the background. Whenever the controller returns by itself,
+// startInstance calls onExit and starts the controller again.
 func startInstance(ctx context.Context, server *rest.Config, controller Controller, intercept interceptor,
 	onExit func(error)) (*instance, error) {
 	i := &instance{done: make(chan struct{})}
@@ -60,7 +61,7 @@ func startInstance(ctx context.Context, server *rest.Config, controller Controll
 	return i, nil
 }
 
-// call turns a panic into an error, as it would end a program.
+// call calls a controller, and returns a panic as an error.
 func call(ctx context.Context, controller Controller, config *rest.Config) (err error) {
 	ctx, cancel := context.WithCancel(ctx) // ends what the controller leaves running when it returns
 	defer cancel()
@@ -72,7 +73,7 @@ func call(ctx context.Context, controller Controller, config *rest.Config) (err 
 	return controller(ctx, config)
 }
 
-// stop may be called more than once.
+// stop crashes the instance and waits until its Controller has returned. It may be called again.
 func (i *instance) stop() error {
 	i.crash()
 	i.proxy.Close()
@@ -84,7 +85,7 @@ func (i *instance) stop() error {
 	}
 }
 
-// sleep returns early with the cause of ctx.
+// sleep waits for a duration. If ctx ends first, it returns the cause.
 func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

@@ -3,10 +3,19 @@
 package sweep_test
 
 import (
+	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
+	"regexp"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
 )
@@ -21,7 +30,7 @@ func TestAllBugsAndTwins(t *testing.T) {
 }
 
 // A controller that is down rightly skips a version. Then it has fewer revisions, and others.
-func TestSkippedStepIsNoHarm(t *testing.T) {
+func TestSkippedStepIsNoFinding(t *testing.T) {
 	keepsRevisions := newToy(func(c *toy) reconcileFunc {
 		return func(spec *corev1.ConfigMap) error {
 			version := spec.Data["v"]
@@ -40,4 +49,81 @@ func TestSkippedStepIsNoHarm(t *testing.T) {
 		steps = append(steps, sweep.Step{Apply: spec(fmt.Sprintf("v: '%d'", version))})
 	}
 	sweep.Test(t, sweep.Scenario{ControlPlane: plane.ForTest(t), Controller: keepsRevisions, Steps: steps})
+}
+
+// mutant returns a controller that writes the correct children, until one of its writes has failed.
+func mutant(m mutation) sweep.Controller {
+	return func(ctx context.Context, config *rest.Config) error {
+		client, random, active := dynamic.NewForConfigOrDie(config), rand.Text(), mutation{}
+		return toyOf(func(c *toy, _ *corev1.ConfigMap) error {
+			objects, err := active.render(c.namespace, random)
+			for _, o := range objects {
+				resource, _ := meta.UnsafeGuessKindToResource(o.GroupVersionKind())
+				options := metav1.ApplyOptions{FieldManager: "toy"}
+				if _, err := client.Resource(resource).Namespace(c.namespace).Apply(ctx, o.GetName(), o, options); err != nil {
+					active = m
+					return err
+				}
+			}
+			return err
+		})(ctx, config)
+	}
+}
+
+func TestMutantsOnAControlPlane(t *testing.T) {
+	for name, m := range mutations {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := sweep.Scenario{
+				ControlPlane: plane.ForTest(t), Controller: mutant(m), Steps: []sweep.Step{{Apply: spec("")}},
+				Timeout: 4 * time.Second, Baselines: 2,
+			}
+			options := sweep.Options{Only: regexp.MustCompile("^step1-failed-create-Deployment-web$"), Verbose: true}
+
+			report, err := sweep.Run(t.Context(), s, options)
+
+			if m.isRandom {
+				expect(t, report, err, "0 of 1 runs have findings", "\n    "+m.field+"\n")
+			} else {
+				expect(t, report, err, "1 of 1 runs have findings", "\n  "+m.field)
+			}
+		})
+	}
+}
+
+func TestUpgradesThatGoWrong(t *testing.T) {
+	previous, remaining := widgetCRD(t, "v1", "size"), sweep.Step{Patch: widget("size: 2")}
+	for name, test := range map[string]struct {
+		crds []string
+		next sweep.Controller
+		step sweep.Step
+		want string
+	}{
+		"the stored version is removed": {
+			widgetCRD(t, "v2", "size"), version(1, false), remaining, `the API server: rejects `,
+		},
+		"a field is renamed": {
+			widgetCRD(t, "v1", "count"), version(1, false), remaining, `the API server: rejects step 2: patch Widget/a: `,
+		},
+		"the new version exits": {
+			previous, func(context.Context, *rest.Config) error { return errors.New("unknown flag") }, remaining,
+			"the new version: has failed: unknown flag",
+		},
+		"the new version ignores an edit": {
+			previous, toyOf(func(*toy, *corev1.ConfigMap) error { return nil }), editSpec,
+			`ConfigMap/copy: step 2 wants it, but .data.v is "1"`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			needFullControlPlane(t)
+			s := sweep.Scenario{
+				Controller: test.next, CRDs: test.crds, Steps: []sweep.Step{createAll, test.step}, Timeout: shortTimeout,
+				Upgrade: &sweep.Upgrade{Previous: version(1, false), CRDs: previous, AfterStep: 1},
+			}
+
+			report, err := sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("upgrade")})
+
+			expect(t, report, err, "1 of 1 runs have findings", test.want)
+		})
+	}
 }

@@ -1,269 +1,292 @@
 package sweep
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/util/json"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// observer is the interceptor of a run's controller. It notes what that reads and writes, and lets the fault strike after its write.
+// observer handles the requests of a run's controller. It keeps them within the run's scope, records
+// them, and gives the injector the chance to disturb them.
 type observer struct {
-	run *run
+	*environment
+	injector *injector
 
-	writing     sync.Mutex // passes on one write at a time, so that a crash has one place among them
-	strikeAfter *writeID   // nil unless the fault is waiting for that write; guarded by writing
+	// writing lets one write pass at a time, so that a crash has a definite place among the writes.
+	writing sync.Mutex
 
-	leasing sync.Mutex  // is held while a Lease is created, which must not wait for those
-	leases  []objectKey // that the latest instance has created; guarded by leasing
-
-	mu      sync.Mutex
-	read    sets.Set[string] // the resources that the latest instance has listed or watched
-	watched sets.Set[string] // by any instance
+	// leasing is held while a Lease is created, which must not wait for other writes. It guards leases.
+	leasing sync.Mutex
+	leases  []objectKey // The Leases that the running instance has created.
 }
 
+// intercept is the interceptor for the controller.
 func (o *observer) intercept(i *instance, r *http.Request, next http.RoundTripper) (*http.Response, error) {
-	run := o.run
 	t, isResource := targetOf(r)
 	switch {
 	case t.isIncidental():
-		return run.forwardConfined(i, r, next)
+		return o.scope.forward(r, next)
 	case t.isLease():
 		return o.forwardLease(i, r, t, next)
 	}
-	defer run.activity.noteRequest(r.Method + r.URL.Path)()
+	defer o.activity.noteRequest(r.Method + r.URL.Path)()
 	if !isResource || r.URL.Query().Has("dryRun") {
 		return next.RoundTrip(r)
 	}
-	if run.fault.until == nextRequest && run.catchUp(" during its next request") {
-		_ = sleep(i.ctx, 2*moment) // for the events to reach the cache; after a crash the request fails anyway
+	o.injector.beforeRequest(i)
+	if r.Method == http.MethodGet {
+		return o.forwardRead(i, r, t, next)
 	}
-	if r.Method != http.MethodGet {
-		return o.write(i, r, t, next)
-	}
-	response, err := run.forwardConfined(i, r, next)
-	if err == nil && response.StatusCode == http.StatusOK && t.name == "" {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		o.read.Insert(t.resourceName())
-		if faultproxy.IsWatch(r) {
-			o.watched.Insert(t.resourceName())
-		}
-	}
-	return response, err
+	return o.forwardWrite(i, r, t, next)
 }
 
-func (o *observer) readResources() sets.Set[string] {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.read.Clone()
-}
-
-func (o *observer) watchedResources() sets.Set[string] {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.watched.Clone()
-}
-
-// forgetInstance waits for the last write of an instance that has crashed. It deletes the Leases that the instance has created, so
-// that the next leader does not have to wait for them to expire.
-func (o *observer) forgetInstance(ctx context.Context) error {
-	o.writing.Lock()
-	defer o.writing.Unlock()
-	o.leasing.Lock()
-	defer o.leasing.Unlock()
-	for _, lease := range o.leases {
-		if err := o.run.cluster.remove(ctx, lease); err != nil {
-			return err
-		}
+func (o *observer) forwardRead(i *instance, r *http.Request, t target, next http.RoundTripper) (*http.Response, error) {
+	isWatch := faultproxy.IsWatch(r)
+	if !isWatch && o.injector.failsRead(i, o.recordRead(r, t)) {
+		return internalErrorResponse(), nil
 	}
-	o.leases = nil
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.read.Clear()
-	return nil
+	response, err := o.scope.forward(r, next)
+	if err != nil {
+		return nil, err
+	}
+	isWebSocket := response.StatusCode == http.StatusSwitchingProtocols
+	if t.name == "" && (response.StatusCode == http.StatusOK || isWebSocket) {
+		o.requests.addListed(t.resourceName(), isWatch)
+	}
+	return response, nil
 }
 
-// admit returns an error for a write that must not reach the API server.
+// recordRead adds a GET or a LIST to the request log, and returns its ID.
+func (o *observer) recordRead(r *http.Request, t target) readID {
+	what := o.normalizer.Name(t.resourceName(), t.namespace, t.name)
+	if t.name != "" {
+		return o.requests.addRead("get", strings.TrimSpace(what+" "+t.subresource))
+	}
+	query := r.URL.Query()
+	selectors := o.normalizer.Text(strings.Trim(query.Get("labelSelector")+","+query.Get("fieldSelector"), ","))
+	return o.requests.addRead("list", strings.TrimSpace(strings.TrimSuffix(what, "/*")+" "+selectors))
+}
+
+// admit returns an error if a write must not reach the API server, because the instance has crashed
+// or the write is outside the run's scope. The second case ends the run.
 func (o *observer) admit(i *instance, r *http.Request, t target) error {
-	if err := o.run.checkInScope(t.objectKey); err != nil {
-		o.run.fail(fmt.Errorf("the controller sends %s %s: %w", r.Method, r.URL.Path, err))
+	if err := o.scope.checkWrite(t.objectKey); err != nil {
+		o.fail(fmt.Errorf("the controller sends %s %s: %w", r.Method, r.URL.Path, err))
 	}
-	return i.ctx.Err() // it has crashed, or the run has failed
+	return i.ctx.Err()
 }
 
-// forwardLease passes on a request of leader election, which is neither activity nor subject to faults.
+// forwardLease passes on a request for leader election. It is not activity, and gets no fault.
 func (o *observer) forwardLease(i *instance, r *http.Request, t target, next http.RoundTripper) (*http.Response, error) {
 	if r.Method == http.MethodGet || r.Method == http.MethodPut {
-		return o.run.forwardConfined(i, r, next)
+		return o.scope.forward(r, next)
 	}
 	o.leasing.Lock()
 	defer o.leasing.Unlock()
 	if err := o.admit(i, r, t); err != nil {
 		return nil, err
 	}
-	response, lease, err := roundTripJSON(r.WithContext(o.run.ctx), next)
+	response, lease, err := roundTripJSON(r.WithContext(o.ctx), next)
 	if err == nil && response.StatusCode == http.StatusCreated {
 		o.leases = append(o.leases, objectKey{t.resource, t.namespace, lease.GetName()})
 	}
 	return response, err
 }
 
-// write passes a write on, and lets the fault strike if it is the one that the fault follows.
-func (o *observer) write(i *instance, r *http.Request, t target, next http.RoundTripper) (*http.Response, error) {
-	run, fault := o.run, o.run.fault
+// forgetInstance waits for the last write of an instance that has ended. It deletes the Leases that
+// the instance has created, so that the next leader does not have to wait for them to expire.
+func (o *observer) forgetInstance(ctx context.Context) error {
+	o.writing.Lock()
+	defer o.writing.Unlock()
+	o.leasing.Lock()
+	defer o.leasing.Unlock()
+	for _, lease := range o.leases {
+		if err := o.scope.cluster.remove(ctx, lease); err != nil {
+			return err
+		}
+	}
+	o.leases = nil
+	o.requests.clearListed()
+	return nil
+}
+
+func (o *observer) forwardWrite(i *instance, r *http.Request, t target, next http.RoundTripper) (*http.Response, error) {
 	o.writing.Lock()
 	defer o.writing.Unlock()
 	if err := o.admit(i, r, t); err != nil {
 		return nil, err
 	}
-	// The event of a write can overtake its response, so watches have to be late before it is known whether this is that write.
-	catchUp := func() {}
-	if fault.late != "" && o.strikeAfter != nil && o.strikeAfter.resource == t.resourceName() {
-		catchUp = holdWatches(i.proxy, fault.late)
-	}
-	response, id, err := o.forwardWrite(r.WithContext(run.ctx), t, next) // a crash must not leave it open whether it is stored
-	if err != nil || o.strikeAfter == nil || id != *o.strikeAfter {
-		catchUp()
-		return response, err
-	}
-
-	o.strikeAfter = nil
-	if fault.late == "" {
-		catchUp = nil
-	}
-	run.journal.noteFault(fault.describe())
-	if fault.crash {
-		i.crash()
-	}
-	run.faultState.strike(catchUp)
-	if fault.crash || fault.lose {
-		return timeoutResponse(), nil
-	}
-	return response, nil
-}
-
-// cancelFault keeps the fault from striking, unless it has already.
-func (o *observer) cancelFault() {
-	o.writing.Lock()
-	defer o.writing.Unlock()
-	o.strikeAfter = nil
-}
-
-// holdWatches makes the watches of a resource late, or those of allResources. Leader election goes on.
-func holdWatches(proxy *faultproxy.Proxy, resource string) (catchUp func()) {
-	return proxy.Add(faultproxy.Rule{Freeze: true, Match: func(r *http.Request) bool {
-		t, _ := targetOf(r)
-		return faultproxy.IsWatch(r) && !t.isLease() && (resource == allResources || resource == t.resourceName())
-	}})
-}
-
-// forwardWrite passes a write on. If that has changed something, it adds it to the journal, and returns its ID.
-func (o *observer) forwardWrite(r *http.Request, t target, next http.RoundTripper) (_ *http.Response, id writeID, err error) {
-	run := o.run
-	before, err := o.beforeWrite(t)
+	before, err := o.prepareWrite(t)
 	if err != nil {
-		run.fail(err)
-		return nil, id, err
+		o.fail(err)
+		return nil, err
 	}
-	response, after, err := roundTripJSON(r, next)
-	switch {
-	case err != nil:
-		return nil, id, err
-	case response.StatusCode == http.StatusNotFound:
-		return response, id, nil
-	case response.StatusCode >= http.StatusMultipleChoices:
-		run.journal.note(fmt.Sprintf("rejected %s: %v", r.Method, after.Object["message"]))
-		return response, id, nil
-	case t.subresource != "" && t.subresource != "status" && t.subresource != "eviction": // such as scale, which has its own kind
-		if after, err = run.cluster.get(run.ctx, t.objectKey); err != nil {
-			return nil, id, err
-		}
-	}
-
-	w, hasChanged := o.classify(r.Method, t, before, after)
-	if !hasChanged {
-		return response, id, nil
-	}
-	if w.stored != nil {
-		run.recorder.include(objectKey{t.resource, t.namespace, w.stored.GetName()}, w.verb == "create")
-	}
-	if !run.ignored.hasChange(w.object, w.fields) {
-		run.activity.noteChange()
-	}
-	return response, run.journal.add(w), nil
+	// The request gets the run's context, so that a crash does not leave open whether it is stored.
+	return o.injector.interceptWrite(i, t, &writeRequest{o.environment, r.WithContext(o.ctx), t, next, before})
 }
 
-// beforeWrite lets the recorder see a write, and returns the object that it is about, or nil.
-func (o *observer) beforeWrite(t target) (*unstructured.Unstructured, error) {
-	switch err := o.run.recorder.watch(t.resource); {
-	case apierrors.IsNotFound(err) || apierrors.IsMethodNotSupported(err): // the controller has to get that response itself
-		return nil, nil
+// prepareWrite makes sure that the recorder sees a write. It returns the object that the write
+// addresses, or nil if that does not exist yet.
+func (o *observer) prepareWrite(t target) (*unstructured.Unstructured, error) {
+	switch err := o.recorder.watch(t.resource); {
+	case apierrors.IsNotFound(err) || apierrors.IsMethodNotSupported(err):
+		return nil, nil // The controller has to get that response from the API server itself.
 	case err != nil || t.name == "":
 		return nil, err
 	}
-	return o.run.cluster.get(o.run.ctx, t.objectKey)
+	return o.scope.cluster.get(o.ctx, t.objectKey)
 }
 
-// classify says what a successful write has done.
-func (o *observer) classify(method string, t target, before, after *unstructured.Unstructured) (w write, hasChanged bool) {
-	w.resource, w.part = t.resourceName(), t.subresource
+// writeRequest is a write of the controller on its way to the API server.
+type writeRequest struct {
+	*environment
+	request *http.Request
+	target  target
+	next    http.RoundTripper
+	before  *unstructured.Unstructured // The stored object, or nil.
+}
+
+// send sends the write. If the write has changed something, send records it and returns its ID.
+func (r *writeRequest) send() (*http.Response, writeID, error) {
+	response, after, err := roundTripJSON(r.request, r.next)
 	switch {
-	case method == http.MethodDelete && t.name == "":
-		items, _ := after.Object["items"].([]any)
-		w.verb, w.object = "delete", "a collection of "+w.resource
-		return w, len(items) > 0
-	case method == http.MethodDelete || t.subresource == "eviction" || after == nil:
+	case err != nil || response.StatusCode == http.StatusNotFound:
+		return response, writeID{}, err
+	case response.StatusCode >= http.StatusMultipleChoices:
+		r.traceRejection(response, after)
+		return response, writeID{}, nil
+	case r.respondsWithAnotherKind():
+		if after, err = r.scope.cluster.get(r.ctx, r.target.objectKey); err != nil {
+			return nil, writeID{}, err
+		}
+	}
+
+	w, hasChanged := r.classify(after)
+	if !hasChanged {
+		return response, writeID{}, nil
+	}
+	if w.stored != nil {
+		r.recorder.include(objectKey{r.target.resource, r.target.namespace, w.stored.GetName()}, w.verb == "create")
+	}
+	r.noteChange(w.object, w.paths)
+	r.requests.addWrite(w)
+	r.trace.addWrite(w)
+	return response, w.writeID, nil
+}
+
+// predict returns the ID that send would return, without storing anything.
+func (r *writeRequest) predict() (writeID, error) {
+	t := r.target
+	switch {
+	case r.request.Method == http.MethodDelete && t.name == "":
+		return r.requests.nextID(r.collectionID()), nil
+	case r.request.Method == http.MethodDelete: // The API server ignores dryRun in the URL of a DELETE with a body.
+		w, _ := r.classify(nil)
+		return w.writeID, nil
+	case r.respondsWithAnotherKind() && r.before != nil: // A dry run would not show the change.
+		id := writeID{verb: "update", resource: t.resourceName(), object: r.normalizer.NameOf(r.before), subresource: t.subresource}
+		return r.requests.nextID(id), nil
+	}
+	dryRun, err := dryRunOf(r.request)
+	if err != nil {
+		return writeID{}, err
+	}
+	response, after, err := roundTripJSON(dryRun, r.next)
+	if err != nil || response.StatusCode >= http.StatusMultipleChoices {
+		return writeID{}, err
+	}
+	w, _ := r.classify(after)
+	return w.writeID, nil
+}
+
+// respondsWithAnotherKind reports whether the write goes to a subresource such as scale, whose
+// response is not the object that has changed.
+func (r *writeRequest) respondsWithAnotherKind() bool {
+	return !slices.Contains([]string{"", "status", "eviction"}, r.target.subresource)
+}
+
+func (r *writeRequest) collectionID() writeID {
+	resource := r.target.resourceName()
+	return writeID{verb: "delete", resource: resource, object: "a collection of " + resource}
+}
+
+// classify describes what a successful write has done, given the object after the write. If the
+// write has changed nothing, it returns the zero value and false.
+func (r *writeRequest) classify(after *unstructured.Unstructured) (_ write, hasChanged bool) {
+	t, before := r.target, r.before
+	w := write{writeID: writeID{resource: t.resourceName(), subresource: t.subresource}}
+	hasStatusSubresource := r.scope.cluster.hasStatusSubresource(t.resource)
+	switch {
+	case r.request.Method == http.MethodDelete && t.name == "":
+		return r.classifyCollection(after)
+
+	case r.request.Method == http.MethodDelete || t.subresource == "eviction" || after == nil:
 		if before == nil || before.GetDeletionTimestamp() != nil {
-			return w, false
+			return write{}, false
 		}
 		w.verb, w.stored = "delete", before
+
 	case before == nil:
 		w.verb, w.stored = "create", after
+		w.changesStatus = !hasStatusSubresource && after.Object["status"] != nil
+
 	default:
-		w.fields = changedFields(before, after)
-		isOfStatus := func(path string) bool { return strings.HasPrefix(path, ".status") }
-		if t.subresource != "status" && o.run.cluster.hasStatusSubresource(t.resource) { // then another writer has come in between
-			w.fields = slices.DeleteFunc(w.fields, isOfStatus)
+		paths := compare.ChangedPaths(before, after)
+		if hasStatusSubresource && t.subresource != "status" { // Another writer has changed the status meanwhile.
+			paths = slices.DeleteFunc(paths, compare.IsStatus)
 		}
-		if len(w.fields) == 0 {
-			return w, false
+		if len(paths) == 0 {
+			return write{}, false
 		}
-		w.verb, w.stored = "update", after
-		w.isRollout = !reflect.DeepEqual(podTemplate(before), podTemplate(after))
-		w.isOfStatus = slices.ContainsFunc(w.fields, isOfStatus)
+		w.verb, w.stored, w.paths = "update", after, r.normalizePaths(paths)
+		w.isRollout = compare.IsRollout(before, after, r.normalizer, r.ignore)
+		w.changesStatus = slices.ContainsFunc(paths, compare.IsStatus)
 	}
-	w.object = nameOf(w.stored, o.run.namespace)
+	r.normalizer.AddObject(w.stored)
+	w.object = r.normalizer.NameOf(w.stored)
+	w.writeID = r.requests.nextID(w.writeID)
 	return w, true
 }
 
-// roundTripJSON returns the response, and the object in it. Every client understands JSON, whatever it has asked for.
-func roundTripJSON(r *http.Request, next http.RoundTripper) (*http.Response, *unstructured.Unstructured, error) {
-	r.Header.Set("Accept", "application/json")
-	r.Header.Del("Accept-Encoding") // so that the transport decompresses
-	response, err := next.RoundTrip(r)
+// classifyCollection is classify for the deletion of a collection, whose response lists the deleted
+// objects. It also adds those objects to the run.
+func (r *writeRequest) classifyCollection(response *unstructured.Unstructured) (w write, hasChanged bool) {
+	list, err := response.ToList()
 	if err != nil {
-		return nil, nil, err
+		return write{}, false
 	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if err != nil {
-		return nil, nil, err
+	items := slices.DeleteFunc(list.Items, func(o unstructured.Unstructured) bool { return o.GetDeletionTimestamp() != nil })
+	if len(items) == 0 {
+		return write{}, false
 	}
-	response.Body = io.NopCloser(bytes.NewReader(body))
-	object := &unstructured.Unstructured{}
-	_ = json.Unmarshal(body, &object.Object) // some errors are plain text
-	return response, object, nil
+	for _, item := range items {
+		item.SetKind(strings.TrimSuffix(response.GetKind(), "List")) // The items of a built-in list have no kind.
+		r.normalizer.AddObject(&item)
+		r.recorder.include(objectKey{r.target.resource, item.GetNamespace(), item.GetName()}, false)
+		w.members = append(w.members, r.normalizer.NameOf(&item))
+	}
+	w.writeID = r.requests.nextID(r.collectionID())
+	return w, true
+}
+
+// traceRejection adds a write that the API server has rejected to the trace.
+func (r *writeRequest) traceRejection(response *http.Response, status *unstructured.Unstructured) {
+	t := r.target
+	rejection := action{isRoutine: true}
+	rejection.text = "rejected " + r.request.Method + " " + r.normalizer.Name(t.resourceName(), t.namespace, t.name)
+	if status.Object["reason"] == "Conflict" { // The message of a conflict is long, and always the same.
+		rejection.text += " for a conflict"
+	} else {
+		rejection.quote = fmt.Sprint(response.StatusCode, " ", status.Object["message"])
+	}
+	r.trace.add(rejection)
 }

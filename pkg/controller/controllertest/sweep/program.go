@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"syscall"
 	"time"
 
@@ -19,18 +18,18 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
-// Program is a controller that runs as a process. So that it cannot find the user's cluster, its environment has only PATH, an
-// empty HOME, a KUBECONFIG for the run, and Env.
+// Program is a controller that runs as a process. So that it cannot find the user's cluster, its
+// environment holds only PATH, an empty HOME, a KUBECONFIG for the run, and Env.
 //
-// In Command and Env, $KUBECONFIG stands for that file, $NAMESPACE for the run's namespace, and $PORT1, $PORT2 and so on for free
-// TCP ports.
+// In Command and Env, $KUBECONFIG stands for that file and $NAMESPACE for the run's namespace. $PORT1,
+// $PORT2 and so on stand for free TCP ports, which are the same for all programs and steps of a run.
 type Program struct {
 	Command []string // the program and its arguments
 	Env     map[string]string
 	Dir     string // the working directory; the default is that of this process
 }
 
-var programVariable = regexp.MustCompile(`\$(KUBECONFIG|NAMESPACE|PORT\d*)\b`)
+var kubeconfigVariable = regexp.MustCompile(`\$KUBECONFIG\b`)
 
 // Run is a [Controller]. When ctx ends, it kills the process and its children.
 func (p Program) Run(ctx context.Context, config *rest.Config) error {
@@ -47,23 +46,19 @@ func (p Program) Run(ctx context.Context, config *rest.Config) error {
 		return err
 	}
 
-	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "KUBECONFIG=" + kubeconfig}
-	for name, value := range p.Env {
-		env = append(env, name+"="+value)
+	expand := func(text string) string {
+		return kubeconfigVariable.ReplaceAllLiteralString(Expand(ctx, text), kubeconfig)
 	}
-	values := map[string]string{"$KUBECONFIG": kubeconfig, "$NAMESPACE": Namespace(ctx)}
-	for _, name := range programVariable.FindAllString(strings.Join(p.Command, " ")+" "+strings.Join(env, " "), -1) {
-		if values[name] == "" {
-			if values[name], err = controlplane.FreePort(); err != nil {
-				return err
-			}
-		}
+	var command []string
+	for _, word := range p.Command {
+		command = append(command, expand(word))
 	}
-
-	command := expand(p.Command, values)
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Dir, cmd.Env = p.Dir, expand(env, values)
-	cmd.Stdout, cmd.Stderr = &runOf(ctx).log, &runOf(ctx).log
+	cmd.Dir, cmd.Env = p.Dir, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "KUBECONFIG=" + kubeconfig}
+	for name, value := range p.Env {
+		cmd.Env = append(cmd.Env, name+"="+expand(value))
+	}
+	cmd.Stdout, cmd.Stderr = runOf(ctx).log, runOf(ctx).log
 	cmd.SysProcAttr, cmd.WaitDelay = cmp.Or(controlplane.ChildAttributes(), &syscall.SysProcAttr{Setpgid: true}), time.Second
 	killGroup := func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Cancel = killGroup
@@ -73,13 +68,6 @@ func (p Program) Run(ctx context.Context, config *rest.Config) error {
 	err = cmd.Wait()
 	_ = killGroup() // fails unless it has left children behind
 	return err
-}
-
-func expand(words []string, values map[string]string) (expanded []string) {
-	for _, word := range words {
-		expanded = append(expanded, programVariable.ReplaceAllStringFunc(word, func(name string) string { return values[name] }))
-	}
-	return expanded
 }
 
 func writeKubeconfig(file string, config *rest.Config, namespace string) error {

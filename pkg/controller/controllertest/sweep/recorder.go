@@ -9,28 +9,33 @@ import (
 	"strconv"
 	"sync"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// recorder keeps every version of the objects of a run, which are those that a step or the controller writes. It watches the API
-// server directly, and so also has the changes that others make to them.
+// recorder keeps every version of the objects that a step or the controller of a run writes. It
+// watches the API server directly, so it also sees the changes that others make to those objects.
 type recorder struct {
-	ctx       context.Context // ends the watches
-	cluster   *cluster
-	namespace string // "" for all
-	onChange  func(before, after *unstructured.Unstructured)
-	fail      func(error)
+	ctx        context.Context // The watches end with this context.
+	scope      scope
+	normalizer *compare.Normalizer
+	// onChange is called for each event. before is nil for a new object, and after for a deleted one.
+	onChange func(before, after *unstructured.Unstructured)
+	fail     func(error)
 
-	starting sync.Mutex // held while a watch starts
+	starting sync.Mutex // This is held while a watch starts, and guards watched.
 	watched  map[schema.GroupResource]bool
 
 	mu       sync.Mutex
-	events   []event // of all objects of those resources
-	included map[objectID]bool
+	events   []event           // The events of all objects of the watched resources.
+	included map[objectID]bool // The objects that belong to the run.
 	created  []objectKey
 }
 
@@ -48,50 +53,117 @@ type event struct {
 	isDeleted bool
 }
 
-// watch has to be called before each write of a resource.
+// watch starts watching a resource, unless the recorder does so already. It has to be called before
+// each write.
 func (r *recorder) watch(resource schema.GroupVersionResource) error {
 	r.starting.Lock()
 	defer r.starting.Unlock()
 	if r.watched[resource.GroupResource()] {
 		return nil
 	}
-	key, options := objectKey{resource: resource, namespace: r.namespace}, metav1.ListOptions{ResourceVersion: "0"}
-	if resource == namespaces && r.namespace != "" {
-		key.namespace, options.FieldSelector = "", "metadata.name="+r.namespace
-	}
-	w, err := r.cluster.clientFor(key).Watch(r.ctx, options)
+	client, options := r.clientFor(resource)
+	options.ResourceVersion = "0"
+	w, err := client.Watch(r.ctx, options)
 	if err != nil {
 		return err
 	}
 	r.watched[resource.GroupResource()] = true
-	go r.receive(resource.GroupResource(), w)
+	go r.follow(resource, w)
 	return nil
 }
 
-func (r *recorder) receive(resource schema.GroupResource, w watch.Interface) {
-	defer w.Stop()
-	latest := map[objectID]*unstructured.Unstructured{}
-	for e := range w.ResultChan() {
-		o, ok := e.Object.(*unstructured.Unstructured)
-		if !ok || e.Type == watch.Error {
-			break
-		}
-		id := objectID{resource, o.GetNamespace(), o.GetName()}
-		r.mu.Lock()
-		r.events = append(r.events, event{id, o, e.Type == watch.Deleted})
-		r.mu.Unlock()
-		if e.Type == watch.Deleted {
-			o = nil
-		}
-		r.onChange(latest[id], o)
-		latest[id] = o
+// clientFor returns the client and the options that select a resource's objects within the scope.
+func (r *recorder) clientFor(resource schema.GroupVersionResource) (dynamic.ResourceInterface, metav1.ListOptions) {
+	key, options := objectKey{resource: resource}, metav1.ListOptions{}
+	switch {
+	case r.scope.isClusterWide:
+	case resource == namespaces:
+		options.FieldSelector = "metadata.name=" + r.scope.namespace
+	default:
+		key.namespace = r.scope.namespace
 	}
-	if r.ctx.Err() == nil {
-		r.fail(fmt.Errorf("the sweep's own watch of %s has ended", resource))
+	return r.scope.cluster.clientFor(key), options
+}
+
+// follow records the events of a resource until the run ends.
+func (r *recorder) follow(resource schema.GroupVersionResource, w watch.Interface) {
+	latest := map[objectID]*unstructured.Unstructured{}
+	for {
+		for e := range w.ResultChan() {
+			o, ok := e.Object.(*unstructured.Unstructured)
+			if !ok || e.Type == watch.Error {
+				break
+			}
+			r.record(latest, newEvent(resource, o, e.Type == watch.Deleted))
+		}
+		w.Stop()
+
+		// The API server ends the watches of a custom resource when its CRD is updated.
+		err := sleep(r.ctx, pollInterval)
+		if err == nil {
+			w, err = r.relist(resource, latest)
+		}
+		if err != nil {
+			r.fail(fmt.Errorf("the sweep's own watch of %s has ended: %w", resource.GroupResource(), err))
+			return
+		}
 	}
 }
 
-// resources returns those that a step or the controller has written, in the form deployments.apps.
+// relist records what has changed since a watch has ended, and returns a new watch.
+func (r *recorder) relist(resource schema.GroupVersionResource, latest map[objectID]*unstructured.Unstructured) (watch.Interface, error) {
+	client, options := r.clientFor(resource)
+	list, err := client.List(r.ctx, options)
+	if apierrors.IsNotFound(err) { // The new CRD no longer serves this version.
+		if resource, err = r.scope.cluster.preferredVersion(resource); err == nil {
+			client, options = r.clientFor(resource)
+			list, err = client.List(r.ctx, options)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	missing := maps.Clone(latest)
+	for i := range list.Items {
+		e := newEvent(resource, &list.Items[i], false)
+		switch known := latest[e.id]; {
+		case known == nil, revision(known) != revision(e.object):
+			r.record(latest, e)
+		case len(compare.ChangedPaths(known, e.object)) > 0: // The new CRD prunes or defaults a field on each read.
+			e.object.SetResourceVersion(list.GetResourceVersion())
+			r.record(latest, e)
+		}
+		delete(missing, e.id)
+	}
+	for _, o := range missing {
+		o = o.DeepCopy()
+		o.SetResourceVersion(list.GetResourceVersion())
+		r.record(latest, newEvent(resource, o, true))
+	}
+	options.ResourceVersion = list.GetResourceVersion()
+	return client.Watch(r.ctx, options)
+}
+
+func newEvent(resource schema.GroupVersionResource, o *unstructured.Unstructured, isDeleted bool) event {
+	return event{objectID{resource.GroupResource(), o.GetNamespace(), o.GetName()}, o, isDeleted}
+}
+
+// record keeps an event, and applies it to the latest objects of its resource.
+func (r *recorder) record(latest map[objectID]*unstructured.Unstructured, e event) {
+	r.normalizer.AddObject(e.object)
+	r.normalizer.SetDeleted(e.object, e.isDeleted)
+	r.mu.Lock()
+	r.events = append(r.events, e)
+	r.mu.Unlock()
+
+	before := latest[e.id]
+	e.applyTo(latest)
+	if after := latest[e.id]; before != nil || after != nil {
+		r.onChange(before, after)
+	}
+}
+
+// resources returns the resources that a step or the controller has written, in the form deployments.apps.
 func (r *recorder) resources() sets.Set[string] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,7 +174,7 @@ func (r *recorder) resources() sets.Set[string] {
 	return resources
 }
 
-// include makes an object one of the run, with its earlier versions.
+// include adds an object to the history of the run, together with its earlier versions.
 func (r *recorder) include(key objectKey, isCreated bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -140,13 +212,27 @@ func (r *recorder) secrets() (versions Objects) {
 	return versions
 }
 
-// revision orders the versions of all objects, because the control plane has one etcd.
+// revision returns the resourceVersion of an object as a number. The control plane has one etcd, so
+// this number orders the versions of all objects.
 func revision(o *unstructured.Unstructured) int64 {
 	n, _ := strconv.ParseInt(o.GetResourceVersion(), 10, 64) // every stored object has a number
 	return n
 }
 
+// history holds events in the order in which the API server has stored them.
 type history []event
+
+// splitAt returns the events up to a revision, and the versions that were stored after it.
+func (h history) splitAt(last int64) (until history, later Objects) {
+	for _, e := range h {
+		if revision(e.object) <= last {
+			until = append(until, e)
+		} else {
+			later = append(later, e.object)
+		}
+	}
+	return until, later
+}
 
 // replay calls visit for each change, until that returns an error.
 func (h history) replay(visit func(before, after Objects) error) error {
@@ -163,6 +249,7 @@ func (h history) replay(visit func(before, after Objects) error) error {
 	return nil
 }
 
+// latest returns the objects that exist after the last event.
 func (h history) latest() Objects {
 	current := map[objectID]*unstructured.Unstructured{}
 	for _, e := range h {
@@ -179,8 +266,9 @@ func (e event) applyTo(objects map[objectID]*unstructured.Unstructured) {
 	}
 }
 
-// isGarbage reports whether the owner of a version of an object had been deleted, or was being deleted, when that was stored.
-func (h history) isGarbage(o *unstructured.Unstructured) bool {
+// hadDeletedOwner reports whether an owner of an object had been deleted, or was being deleted,
+// when this version of the object was stored.
+func (h history) hadDeletedOwner(o *unstructured.Unstructured) bool {
 	return slices.ContainsFunc(h, func(e event) bool {
 		isOwner := slices.ContainsFunc(o.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == e.object.GetUID() })
 		return isOwner && revision(e.object) < revision(o) && (e.isDeleted || e.object.GetDeletionTimestamp() != nil)

@@ -7,41 +7,39 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-const hidden = "<hidden>"
-
-// redactor returns a function that hides the data of Secrets, wherever the controller has copied or logged it.
-func (r *run) redactor() func(string) string {
-	const shortest = 4 // hiding each "1" would make the text unreadable
-	texts := r.secretTexts()
-	if r.reference != nil {
-		texts = append(texts, r.reference.secrets...)
-	}
-	slices.SortFunc(texts, func(a, b string) int { return len(b) - len(a) }) // one may be a prefix of another
+// newRedactor returns a function that hides the given texts. The report calls it for values, for
+// messages and for the log, and never for the name of an object or the path of a field.
+func newRedactor(texts []string) func(string) string {
+	const shortest = 4 // Hiding each "1" would make the report unreadable.
+	texts = slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return len(text) < shortest })
+	slices.SortFunc(texts, func(a, b string) int { return len(b) - len(a) }) // One text may be a prefix of another.
 	var replacements []string
 	for _, text := range texts {
-		if len(text) >= shortest {
-			replacements = append(replacements, text, hidden)
-		}
+		replacements = append(replacements, text, compare.Hidden)
 	}
 	return strings.NewReplacer(replacements...).Replace
 }
 
-// secretTexts returns the forms in which the data of Secrets can turn up: encoded, or line by line as it is, quoted or normalized.
-func (r *run) secretTexts() (texts []string) {
-	normalize := newNormalizer(r.namespace, r.recorder.history().latest())
-	for _, secret := range slices.Concat(r.sharedSecrets, r.recorder.secrets()) {
-		data, _, _ := unstructured.NestedStringMap(secret.Object, "data") // nil if it has none
+// secretTexts returns the forms in which the data of Secrets can appear elsewhere: encoded in base64,
+// and line by line as it is, normalized, or quoted.
+func secretTexts(secrets Objects, n *compare.Normalizer) (texts []string) {
+	for _, secret := range secrets {
+		data, _, _ := unstructured.NestedStringMap(secret.Object, "data") // A Secret may have no data.
 		for _, encoded := range data {
 			texts = append(texts, encoded)
-			decoded, _ := base64.StdEncoding.DecodeString(encoded) // the API server has validated it
+			decoded, _ := base64.StdEncoding.DecodeString(encoded) // The API server has validated it.
 			for line := range strings.Lines(string(decoded)) {
 				line = strings.TrimSpace(line)
-				quoted := strconv.Quote(line)
-				texts = append(texts, line, quoted[1:len(quoted)-1], normalize(line))
+				for _, form := range []string{line, n.Text(line)} {
+					quoted := strconv.Quote(form)
+					texts = append(texts, form, quoted[1:len(quoted)-1])
+				}
 			}
 		}
 	}
-	return texts
+	return slices.Compact(slices.Sorted(slices.Values(texts)))
 }

@@ -2,7 +2,7 @@ package sweep
 
 import (
 	"bytes"
-	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"regexp"
@@ -10,10 +10,12 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/json"
 )
 
-// target is what a request is about.
+// target identifies the object, the collection or the subresource that a request addresses.
 type target struct {
 	objectKey
 	subresource string
@@ -21,7 +23,8 @@ type target struct {
 
 var resourcePath = regexp.MustCompile(`^/(?:api|apis/([^/]+))/([^/]+)(?:/namespaces/([^/]+))?/([^/]+)(?:/([^/]+))?(?:/([^/]+))?/?$`)
 
-// targetOf returns false for a request that is not about a resource, such as discovery.
+// targetOf parses the path of a request. It returns false if the request does not address a
+// resource, as a request for discovery does not.
 func targetOf(r *http.Request) (target, bool) {
 	m := resourcePath.FindStringSubmatch(r.URL.Path)
 	if m == nil {
@@ -34,12 +37,13 @@ func targetOf(r *http.Request) (target, bool) {
 	return t, true
 }
 
-// resourceName has the form deployments.apps.
+// resourceName returns the resource in the form deployments.apps.
 func (t target) resourceName() string { return t.resource.GroupResource().String() }
 
 func (t target) isLease() bool { return t.resourceName() == "leases.coordination.k8s.io" }
 
-// isIncidental reports whether the target is no part of a controller's result: an Event, or a question that is not stored.
+// isIncidental reports whether the target is not part of a controller's result. That is true for
+// Events, and for requests that store nothing, such as a TokenReview.
 func (t target) isIncidental() bool {
 	switch t.resource.Group {
 	case "events.k8s.io", "authentication.k8s.io", "authorization.k8s.io":
@@ -51,29 +55,93 @@ func (t target) isIncidental() bool {
 	return false
 }
 
-// confine restricts a list or watch of all namespaces to one.
-func (c *cluster) confine(r *http.Request, t target, namespace string) {
-	switch {
-	case r.Method != http.MethodGet || t.name != "" || t.namespace != "":
-	case t.resource == namespaces:
-		query := r.URL.Query()
-		query.Set("fieldSelector", strings.TrimPrefix(query.Get("fieldSelector")+",metadata.name="+namespace, ","))
-		r.URL.RawQuery = query.Encode()
-	case c.isNamespaced(t.resource):
-		prefix := strings.TrimSuffix(strings.TrimSuffix(r.URL.Path, "/"), t.resource.Resource)
-		r.URL.Path = prefix + "namespaces/" + namespace + "/" + t.resource.Resource
-	}
+// scope says which part of the cluster a run may use.
+type scope struct {
+	cluster       *cluster
+	namespace     string
+	isClusterWide bool
 }
 
-// timeoutResponse is what an API server sends if it does not know whether a write has been stored.
+// checkWrite returns an error for a write that would disturb other runs.
+func (s scope) checkWrite(key objectKey) error {
+	switch {
+	case s.isClusterWide, key.namespace == s.namespace, key.resource == namespaces && key.name == s.namespace:
+		return nil
+	case target{objectKey: key}.isLease():
+		return errors.New("all runs would share this Lease: turn leader election off, or move it to $NAMESPACE")
+	}
+	return errors.New("that is outside the namespace of the run: use $NAMESPACE, or set clusterWide")
+}
+
+// forward passes a request on. Unless the run is cluster-wide, it restricts a list or a watch of all
+// namespaces to the run's namespace, which hides the objects of other runs.
+func (s scope) forward(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+	switch t, isResource := targetOf(r); {
+	case s.isClusterWide, !isResource, r.Method != http.MethodGet, t.name != "", t.namespace != "":
+	case t.resource == namespaces:
+		query := r.URL.Query()
+		query.Set("fieldSelector", strings.TrimPrefix(query.Get("fieldSelector")+",metadata.name="+s.namespace, ","))
+		r.URL.RawQuery = query.Encode()
+	case s.cluster.isNamespaced(t.resource):
+		prefix := strings.TrimSuffix(strings.TrimSuffix(r.URL.Path, "/"), t.resource.Resource)
+		r.URL.Path = prefix + "namespaces/" + s.namespace + "/" + t.resource.Resource
+	}
+	return next.RoundTrip(r)
+}
+
+// timeoutResponse returns what an API server sends if it does not know whether a write was stored.
 func timeoutResponse() *http.Response {
-	status := apierrors.NewTimeoutError("request did not complete within the allotted timeout", 0).Status()
+	return errorResponse(apierrors.NewTimeoutError("request did not complete within the allotted timeout", 0))
+}
+
+// internalErrorResponse returns a 500. It has no Retry-After, so client-go does not retry by itself.
+func internalErrorResponse() *http.Response {
+	return errorResponse(apierrors.NewInternalError(errors.New("the sweep has failed this request")))
+}
+
+func errorResponse(err *apierrors.StatusError) *http.Response {
+	status := err.Status()
 	status.APIVersion, status.Kind = "v1", "Status"
-	body, _ := json.Marshal(status) // a constant
+	body, _ := json.Marshal(status) // A Status can always be encoded.
 	return &http.Response{
 		StatusCode:    int(status.Code),
 		Header:        http.Header{"Content-Type": {"application/json"}},
 		Body:          io.NopCloser(bytes.NewReader(body)),
 		ContentLength: int64(len(body)),
 	}
+}
+
+// roundTripJSON sends a request and returns the response together with the object in it. It asks
+// for JSON, which every client understands, whatever the client has asked for.
+func roundTripJSON(r *http.Request, next http.RoundTripper) (*http.Response, *unstructured.Unstructured, error) {
+	r.Header.Set("Accept", "application/json")
+	r.Header.Del("Accept-Encoding") // Without this header, the transport decompresses the response.
+	response, err := next.RoundTrip(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return nil, nil, err
+	}
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	object := &unstructured.Unstructured{}
+	_ = json.Unmarshal(body, &object.Object) // Some errors are plain text.
+	return response, object, nil
+}
+
+// dryRunOf returns a copy of a write request that the API server does not store. The original
+// request can still be sent.
+func dryRunOf(r *http.Request) (*http.Request, error) {
+	dryRun := r.Clone(r.Context())
+	query := dryRun.URL.Query()
+	query.Set("dryRun", "All")
+	dryRun.URL.RawQuery = query.Encode()
+	if r.Body == nil {
+		return dryRun, nil
+	}
+	body, err := io.ReadAll(r.Body)
+	r.Body, dryRun.Body = io.NopCloser(bytes.NewReader(body)), io.NopCloser(bytes.NewReader(body))
+	return dryRun, err
 }

@@ -6,224 +6,253 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/rand"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/textlogger"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-const (
-	pollInterval = 50 * time.Millisecond
-	// moment is the silence that is enough if the state is known to be right.
-	moment = 250 * time.Millisecond
-	// reaction is the silence that lets a controller act under a fault. If that is too short, a run only tests less.
-	reaction = time.Second
-)
-
-// run plays the scenario once, in a namespace of its own.
-type run struct {
-	*sweep
-	fault     fault
-	namespace string
-	steps     []parsedStep
-	afterSkip map[int]outcome // of the run that has skipped the fault's step entirely, if there is one
-
+// environment holds what the user, the observer and the checker of one run all need: the run's part
+// of the cluster, and the records of what happens there.
+type environment struct {
 	ctx  context.Context
-	fail context.CancelCauseFunc // ends the run with an error that is not the controller's harm
+	fail context.CancelCauseFunc // This ends the run with an error.
 
-	controller *instance
+	scope      scope
+	ignore     compare.IgnoreList
+	normalizer *compare.Normalizer
+
+	activity *activity
+	recorder *recorder
+	requests *requestLog
+	trace    *trace
+}
+
+// noteChange counts a change of an object as activity, unless all of its fields are ignored. paths
+// is empty for a creation or a deletion.
+func (e *environment) noteChange(object string, paths []string) {
+	if !e.ignore.IgnoresChange(object, paths) {
+		e.activity.noteChange()
+	}
+}
+
+// onEvent is called for each event that the recorder receives.
+func (e *environment) onEvent(before, after *unstructured.Unstructured) {
+	var paths []string
+	if before != nil && after != nil {
+		paths = e.normalizePaths(compare.ChangedPaths(before, after))
+	}
+	e.noteChange(e.normalizer.NameOf(cmp.Or(after, before)), paths)
+}
+
+func (e *environment) normalizePaths(paths []string) (normalized []string) {
+	for _, path := range paths {
+		normalized = append(normalized, e.normalizer.Text(path))
+	}
+	return normalized
+}
+
+// run owns the namespace and the processes of one run. play.go and upgrade.go say what happens in it.
+type run struct {
+	*environment
+	scenario Scenario
+	baseline *baseline // This is nil in the baseline runs themselves, and in an upgrade.
+
+	user       *user
 	observer   *observer
-	recorder   *recorder
-	activity   activity
-	journal    journal
-	log        logBuffer
-	faultState faultState
+	injector   *injector
+	controller *instance
+	log        *logBuffer
 
-	previous      Objects // after the latest step that is complete
-	beforeRestart state   // if that is the fault
-	hasSkipped    bool    // the user has taken a step before the previous one was complete
-
-	// The results.
-	readAtStart sets.Set[string] // the resources that the controller lists or watches before the first step
-	outcomes    map[int]outcome  // by step
-	harm        []difference
-	harmStep    int
+	mu    sync.Mutex
+	ports map[string]string // The port for each variable, such as $PORT1.
 }
 
 type runKey struct{}
 
 func runOf(ctx context.Context) *run { return ctx.Value(runKey{}).(*run) }
 
-// play plays a run, and removes what that has created. Harm is not an error.
-func (s *sweep) play(ctx context.Context, f fault, afterSkip map[int]outcome) (*run, error) {
-	r := &run{
-		sweep: s, fault: f, afterSkip: afterSkip, namespace: "sweep-" + rand.String(7),
-		outcomes: map[int]outcome{}, journal: journal{step: -1},
-	}
-	r.journal.log = &r.log
-	for _, step := range s.Steps {
-		parsed, _ := step.parse(r.namespace) // validate has parsed it
-		r.steps = append(r.steps, parsed)
-	}
-	logger := textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(&r.log)))
-	r.ctx, r.fail = context.WithCancelCause(klog.NewContext(context.WithValue(ctx, runKey{}, r), logger))
-	r.observer = &observer{run: r, strikeAfter: f.after, read: sets.New[string](), watched: sets.New[string]()}
-	r.recorder = &recorder{
-		ctx: r.ctx, cluster: s.cluster, onChange: r.onChange, fail: r.fail,
-		watched: map[schema.GroupResource]bool{}, included: map[objectID]bool{},
-	}
-	if !s.ClusterWide {
-		r.recorder.namespace = r.namespace
-	}
+// runner creates the runs of a scenario on one control plane.
+type runner struct {
+	scenario Scenario
+	ignore   compare.IgnoreList
+	cluster  *cluster
+	secrets  Objects // The Secrets that exist before the runs.
+}
 
-	err := r.playSteps()
-	if r.ctx.Err() != nil {
+// execute creates a run, calls play, and then removes what the run has created. play has to fill in
+// the result's findings. A finding is not an error.
+func (s *runner) execute(ctx context.Context, f fault, b *baseline, play func(*run, *result) error) (*result, error) {
+	r, res := s.newRun(ctx, f, b), &result{fault: f}
+	err := r.prepareAndPlay(func() error { return play(r, res) })
+	if r.ctx.Err() != nil && len(res.findings) == 0 {
 		err = context.Cause(r.ctx)
 	}
 	r.fail(nil)
-	if cleanUpErr := r.cleanUp(context.WithoutCancel(ctx)); err == nil {
-		err = cleanUpErr
+	err = cmp.Or(err, r.cleanUp(context.WithoutCancel(ctx)))
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
 	}
-	if err != nil && ctx.Err() == nil {
-		return r, r.explain(err)
+
+	res.wasInjected, res.requests, res.written = r.injector.is(injected), r.requests.snapshot(), r.recorder.resources()
+	res.secrets = secretTexts(slices.Concat(s.secrets, r.recorder.secrets()), r.normalizer)
+	if b != nil {
+		res.secrets = append(res.secrets, b.secrets...)
 	}
-	return r, context.Cause(ctx)
+	redact := newRedactor(res.secrets)
+	res.trace = r.trace.lines(func(quote string) string { return r.normalizer.Text(redact(quote)) })
+	res.log = redact(r.log.String())
+	if err != nil {
+		return nil, res.explain(err)
+	}
+	return res, nil
 }
 
-func (r *run) playSteps() (err error) {
+func (s *runner) newRun(ctx context.Context, f fault, b *baseline) *run {
+	namespace, log := "sweep-"+rand.String(7), &logBuffer{}
+	e := &environment{
+		scope:      scope{s.cluster, namespace, s.scenario.ClusterWide},
+		ignore:     s.ignore,
+		normalizer: compare.NewNormalizer(namespace, time.Now(), fmt.Sprint(s.scenario.Steps)),
+		activity:   &activity{timeout: s.scenario.Timeout},
+		requests:   newRequestLog(),
+		trace:      &trace{log: log},
+	}
+	r := &run{environment: e, scenario: s.scenario, baseline: b, log: log, ports: map[string]string{}}
+	logger := textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(log)))
+	e.ctx, e.fail = context.WithCancelCause(klog.NewContext(context.WithValue(ctx, runKey{}, r), logger))
+	e.recorder = &recorder{
+		ctx: e.ctx, scope: e.scope, normalizer: e.normalizer, onChange: e.onEvent, fail: e.fail,
+		watched: map[schema.GroupResource]bool{}, included: map[objectID]bool{},
+	}
+	r.injector = &injector{fault: f, trace: e.trace, activity: e.activity}
+	r.observer = &observer{environment: e, injector: r.injector}
+	r.user = &user{environment: e}
+	return r
+}
+
+// prepareAndPlay parses the steps, creates the namespace, starts the actor, and calls play. It then
+// stops the actor, and the controller that play has started.
+func (r *run) prepareAndPlay(play func() error) error {
+	for i, step := range r.scenario.Steps {
+		parsed, err := step.parse(r.expand)
+		if err != nil {
+			return fmt.Errorf("step %d: %w", i+1, err)
+		}
+		r.user.steps = append(r.user.steps, parsed)
+	}
 	r.activity.noteChange()
-	if err := r.cluster.createNamespace(r.ctx, r.namespace); err != nil {
+	namespace, err := r.scope.cluster.createNamespace(r.ctx, r.scope.namespace)
+	if err != nil {
 		return err
 	}
-	if err := r.recorder.watch(secrets); err != nil { // so that the report can hide their data, whoever writes them
+	r.normalizer.AddObject(namespace)
+	if err := r.recorder.watch(secrets); err != nil { // The report hides their data, whoever writes them.
 		return err
 	}
-	if r.Actor != nil {
-		onExit := func(err error) { r.fail(exitError("the actor", err)) }
-		actor, err := startInstance(r.ctx, r.cluster.config, r.Actor, r.forwardConfined, onExit)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = actor.stop() }() // its requests fail from then on, even if it does not return
-	}
-	defer func() {
-		if stopErr := r.stopController(); err == nil {
-			err = stopErr
-		}
-	}()
-	if err := r.startController(); err != nil {
-		return err
-	}
-	r.readAtStart = r.observer.readResources()
 
-	for n := 0; n < len(r.steps) && len(r.harm) == 0; n++ {
-		silence := moment
-		if r.fault.name != "" && r.fault.step == n {
-			n, err = r.takeStepWithFault(n)
-			silence = r.Settle // a retry may still do harm
-		} else {
-			err = r.takeStep(n)
+	if r.scenario.Actor != nil {
+		forward := func(_ *instance, request *http.Request, next http.RoundTripper) (*http.Response, error) {
+			return r.scope.forward(request, next)
 		}
-		if errors.Is(err, errNotYet) && r.faultState.struck() {
-			r.harm = []difference{{field: field{object: "the user"}, text: err.Error()}}
-			return nil
-		}
+		onExit := func(err error) { r.fail(errors.New("the actor " + describeExit(err))) }
+		actor, err := startInstance(r.ctx, r.scope.cluster.config, r.scenario.Actor, forward, onExit)
 		if err != nil {
 			return err
 		}
-		if err := r.judgeStep(n, silence); err != nil {
-			return err
-		}
+		defer func() { _ = actor.stop() }() // Its requests fail from then on, even if it does not return.
 	}
-	return nil
+	return cmp.Or(play(), r.stopController())
 }
 
+// cleanUp deletes what the run has created, newest first, and then its namespace.
 func (r *run) cleanUp(ctx context.Context) error {
-	created := append([]objectKey{{resource: namespaces, name: r.namespace}}, r.recorder.createdObjects()...)
+	created := append([]objectKey{{resource: namespaces, name: r.scope.namespace}}, r.recorder.createdObjects()...)
 	for _, key := range slices.Backward(created) {
-		if err := r.cluster.remove(ctx, key); err != nil {
+		if err := r.scope.cluster.remove(ctx, key); err != nil {
 			return fmt.Errorf("clean up: %w", err)
 		}
 	}
 	return nil
 }
 
-// checkInScope returns an error for a write that would disturb other runs.
-func (r *run) checkInScope(key objectKey) error {
-	if r.ClusterWide || key.namespace == r.namespace || key.resource == namespaces && key.name == r.namespace {
-		return nil
-	}
-	if (target{objectKey: key}).isLease() {
-		return errors.New("all runs would share this Lease: turn leader election off, or move it to $NAMESPACE")
-	}
-	return errors.New("that is outside the namespace of the run: use $NAMESPACE, or set clusterWide")
+var portVariable = regexp.MustCompile(`\$PORT\d*\b`)
+
+// expand replaces $NAMESPACE and the variables for ports. It reserves a port on its first use.
+func (r *run) expand(text string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return portVariable.ReplaceAllStringFunc(strings.ReplaceAll(text, "$NAMESPACE", r.scope.namespace), func(variable string) string {
+		if r.ports[variable] == "" {
+			port, err := controlplane.FreePort()
+			if err != nil {
+				r.fail(err)
+			}
+			r.ports[variable] = port
+			r.normalizer.AddPort(port, variable)
+		}
+		return r.ports[variable]
+	})
 }
 
-// forwardConfined is an interceptor that hides the objects of other runs.
-func (r *run) forwardConfined(_ *instance, request *http.Request, next http.RoundTripper) (*http.Response, error) {
-	if t, isResource := targetOf(request); isResource && !r.ClusterWide {
-		r.cluster.confine(request, t, r.namespace)
-	}
-	return next.RoundTrip(request)
-}
+// controllerError says that the controller has exited, or has not started.
+type controllerError string
 
-// onChange takes the recorder's events. Either version may be nil.
-func (r *run) onChange(before, after *unstructured.Unstructured) {
-	var paths []string
-	if before != nil && after != nil {
-		paths = changedFields(before, after)
-	}
-	if !r.ignored.hasChange(nameOf(cmp.Or(after, before), r.namespace), paths) {
-		r.activity.noteChange()
-	}
-}
+func (e controllerError) Error() string { return "the controller " + string(e) }
 
-// startController returns when the controller reads what it does without faults.
-func (r *run) startController() (err error) {
+// startController starts a controller, and waits until it has listed or watched its resources.
+func (r *run) startController(controller Controller) (err error) {
 	r.activity.noteChange()
-	r.controller, err = startInstance(r.ctx, r.cluster.config, r.Controller, r.observer.intercept, r.onExit)
+	r.controller, err = startInstance(r.ctx, r.scope.cluster.config, controller, r.observer.intercept, r.onExit)
 	if err != nil {
 		return err
 	}
-	hasStarted, err := r.waitFor(func() (bool, error) {
-		read := r.observer.readResources()
-		if r.reference == nil {
-			return read.Len() > 0 && r.activity.silence() >= r.Settle, nil
+	_, err = r.activity.waitFor(r.ctx, func() (bool, error) {
+		listed := r.requests.snapshot().listed
+		if r.baseline == nil {
+			return listed.Len() > 0 && r.activity.isIdleFor(r.scenario.Settle), nil
 		}
-		return read.IsSuperset(r.reference.atStart) && r.activity.silence() >= moment, nil
+		return listed.IsSuperset(r.baseline.listedAtStart) && r.activity.isIdleFor(briefIdle), nil
 	})
-	// After a fault, a controller that does not start shows in the state.
-	if err == nil && !hasStarted && !r.faultState.struck() && r.observer.readResources().Len() == 0 {
-		return errors.New("the controller has not listed or watched anything: " +
-			"let it use the given configuration, or raise patience if it starts slowly")
+	// After a fault, the state will show that the controller has not started.
+	if err == nil && r.requests.snapshot().listed.Len() == 0 && !r.injector.is(injected) {
+		return controllerError("has not listed or watched anything: " +
+			"let it use the given configuration, or raise timeout if it starts slowly")
 	}
 	return err
 }
 
+// onExit is called when the controller exits by itself. That is allowed only in a run with a fault.
 func (r *run) onExit(err error) {
-	if r.reference == nil {
-		r.fail(exitError("the controller", err))
+	if r.baseline == nil {
+		r.fail(controllerError(describeExit(err)))
 		return
 	}
-	r.journal.note(exitError("the controller", err).Error() + "; it is restarted")
+	r.trace.add(action{text: "the controller exits, and is restarted", quote: "it " + describeExit(err)})
 	if err := r.observer.forgetInstance(r.ctx); err != nil {
 		r.fail(err)
 	}
 	r.activity.noteChange()
 }
 
-func exitError(who string, err error) error {
+func describeExit(err error) string {
 	if err == nil {
-		return fmt.Errorf("%s has ended by itself", who)
+		return "has ended by itself"
 	}
-	return fmt.Errorf("%s has failed: %w", who, err)
+	return "has failed: " + err.Error()
 }
 
+// stopController crashes the controller if it is running, and waits until it has ended.
 func (r *run) stopController() error {
 	if r.controller == nil {
 		return nil
@@ -231,123 +260,5 @@ func (r *run) stopController() error {
 	if err := r.controller.stop(); err != nil {
 		return err
 	}
-	return r.observer.forgetInstance(r.ctx)
-}
-
-func (r *run) takeStep(n int) error {
-	var notYet error
-	isTaken, err := r.waitFor(func() (bool, error) {
-		if notYet = r.tryStep(r.ctx, n); errors.Is(notYet, errNotYet) {
-			return false, nil
-		}
-		return true, notYet
-	})
-	if err == nil && !isTaken {
-		return notYet
-	}
-	return err
-}
-
-// takeStepWithFault takes a step, and the next one too if the fault lasts that long. It returns the last that it has taken, when the
-// fault has ended.
-func (r *run) takeStepWithFault(n int) (last int, err error) {
-	if err := r.takeStepUntilFault(n); err != nil || !r.faultState.struck() {
-		return n, err
-	}
-	if r.fault.until != atOnce {
-		r.waitUnderFault()
-	}
-	if r.fault.until == nextStep && n+1 < len(r.steps) {
-		switch err := r.tryStep(r.ctx, n+1); {
-		case err == nil:
-			n, r.hasSkipped = n+1, true
-			r.waitUnderFault()
-		case !errors.Is(err, errNotYet):
-			return n, err
-		}
-	}
-	r.catchUp("")
-	if r.fault.crash || r.fault.restart {
-		r.journal.noteFault("the controller starts again")
-		return n, r.startController()
-	}
-	return n, nil
-}
-
-// takeStepUntilFault takes a step, and returns when the fault has struck. It does not strike if the step is complete without the
-// write that it follows.
-func (r *run) takeStepUntilFault(n int) error {
-	f := r.fault
-	if f.after == nil && !f.restart {
-		if err := r.strike(); err != nil {
-			return err
-		}
-		return r.takeStep(n)
-	}
-	if err := r.takeStep(n); err != nil {
-		return err
-	}
-	isComplete, err := r.waitFor(func() (bool, error) {
-		isAtRest := f.restart && r.activity.silence() >= moment || r.activity.silence() >= r.Settle
-		return r.faultState.struck() || isAtRest && len(r.reference.compareState(n, r.currentState())) == 0, nil
-	})
-	r.observer.cancelFault()
-	switch {
-	case err != nil:
-		return err
-	case f.restart && isComplete:
-		r.beforeRestart = r.currentState()
-		return r.strike()
-	case f.crash && r.faultState.struck():
-		return r.stopController()
-	}
-	return nil
-}
-
-// strike begins a fault that follows no write.
-func (r *run) strike() error {
-	r.journal.noteFault(r.fault.describe())
-	if r.fault.late != "" {
-		r.faultState.strike(holdWatches(r.controller.proxy, r.fault.late))
-		return nil
-	}
-	r.faultState.strike(nil)
-	return r.stopController()
-}
-
-// catchUp ends a fault of watches, and reports whether there was one.
-func (r *run) catchUp(when string) bool {
-	catchUp := r.faultState.takeCatchUp()
-	if catchUp == nil {
-		return false
-	}
-	r.journal.noteFault("the controller's cache catches up" + when)
-	r.activity.noteChange()
-	catchUp()
-	return true
-}
-
-// waitUnderFault gives the cluster and the controller the time to do whatever they do under the fault, which may never end.
-func (r *run) waitUnderFault() {
-	silence := reaction
-	if r.fault.crash {
-		silence = moment
-	}
-	for end := time.Now().Add(2 * r.Settle); r.activity.silence() < silence && time.Now().Before(end) && r.ctx.Err() == nil; {
-		time.Sleep(pollInterval)
-	}
-}
-
-// waitFor returns false if a condition does not come true. Its patience counts silence, so that a busy machine fails no run.
-func (r *run) waitFor(condition func() (bool, error)) (bool, error) {
-	for start := time.Now(); ; {
-		waited := time.Since(start)
-		isLastTry := waited > r.Patience && r.activity.silence() > r.Patience || waited > 3*r.Patience
-		if isTrue, err := condition(); isTrue || err != nil || isLastTry {
-			return isTrue, err
-		}
-		if err := sleep(r.ctx, min(pollInterval+waited/10, time.Second)); err != nil {
-			return false, err
-		}
-	}
+	return r.observer.forgetInstance(context.WithoutCancel(r.ctx))
 }

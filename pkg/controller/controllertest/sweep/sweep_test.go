@@ -22,8 +22,8 @@ var plane controlplane.Shared
 
 func TestMain(m *testing.M) { os.Exit(plane.Main(m)) }
 
-// shortPatience is for a sweep that has to find harm, and so cannot fail from a false alarm.
-const shortPatience = 6 * time.Second
+// shortTimeout is the timeout for a sweep that has to have findings, and so cannot fail from a false alarm.
+const shortTimeout = 6 * time.Second
 
 func TestBugAndTwin(t *testing.T) {
 	t.Parallel()
@@ -38,9 +38,9 @@ func testPair(t *testing.T, b bug) {
 	t.Run("bug", func(t *testing.T) {
 		t.Parallel()
 		s := scenario(t, true)
-		s.Patience = shortPatience
+		s.Timeout = shortTimeout
 		report, err := sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("^" + b.run + "$")})
-		expect(t, report, err, "1 of 1 runs show harm", b.harm, "FAULT: ")
+		expect(t, report, err, "1 of 1 runs have findings", b.want, "FAULT: ")
 	})
 	t.Run("twin", func(t *testing.T) {
 		t.Parallel()
@@ -48,13 +48,14 @@ func testPair(t *testing.T, b bug) {
 	})
 }
 
-// expect checks the text of a report, or else of the error.
+// expect checks the text of a report, followed by the text of an error.
 func expect(t *testing.T, report *sweep.Report, err error, want ...string) (got string) {
 	t.Helper()
+	if report != nil {
+		got = report.String() + "\n"
+	}
 	if err != nil {
-		got = "error: " + err.Error()
-	} else {
-		got = report.String()
+		got += "error: " + err.Error()
 	}
 	t.Log(got)
 	for _, text := range want {
@@ -65,11 +66,23 @@ func expect(t *testing.T, report *sweep.Report, err error, want ...string) (got 
 	return got
 }
 
+// toyOf returns a controller that has no state of its own.
+func toyOf(reconcile func(*toy, *corev1.ConfigMap) error) sweep.Controller {
+	return newToy(func(c *toy) reconcileFunc { return func(spec *corev1.ConfigMap) error { return reconcile(c, spec) } })
+}
+
+// sweepRuns sweeps a scenario on the shared control plane, and plays only the runs that match.
+func sweepRuns(t *testing.T, s sweep.Scenario, runs string) (*sweep.Report, error) {
+	t.Helper()
+	s.ControlPlane, s.Timeout, s.Baselines = plane.ForTest(t), shortTimeout, 2
+	return sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile(runs)})
+}
+
 func TestOneEntryForEachCause(t *testing.T) {
 	t.Parallel()
 	b := bugs["generate-name"]
 	controller := newToy(func(c *toy) reconcileFunc { return b.controller(c, true) })
-	s := sweep.Scenario{ControlPlane: plane.ForTest(t), Controller: controller, Steps: b.steps, Patience: shortPatience}
+	s := sweep.Scenario{ControlPlane: plane.ForTest(t), Controller: controller, Steps: b.steps, Timeout: shortTimeout}
 	options := sweep.Options{Only: regexp.MustCompile("Secret"), Repeat: func(run string) string { return "repeat " + run }}
 	report, err := sweep.Run(t.Context(), s, options)
 	expect(t, report, err, "Cause 1 of 1", ": repeat "+b.run+"\n", "Also in: step1-lost-after-create-Secret-token", `
@@ -82,22 +95,22 @@ func TestOneEntryForEachCause(t *testing.T) {
 `)
 }
 
+// The Secret also holds the text "word", which must stay readable in the name of an annotation.
 func TestReportHasNoSecretData(t *testing.T) {
 	t.Parallel()
 	leaksAfterError := newToy(func(c *toy) reconcileFunc {
 		return func(spec *corev1.ConfigMap) error {
 			if err := c.ensureSecret(named("copy")); err != nil {
-				klog.FromContext(c.ctx).Info("Failed", "password", secretData+"@"+c.namespace)
-				return c.annotate(spec, "failed", "with "+secretData+"@"+c.namespace)
+				klog.FromContext(c.ctx).Info("Failed", "token", secretData+"@"+c.namespace)
+				return c.annotate(spec, "failed-with-word", "with "+secretData+"@"+c.namespace)
 			}
 			return nil
 		}
 	})
-	s := sweep.Scenario{
-		ControlPlane: plane.ForTest(t), Controller: leaksAfterError, Steps: []sweep.Step{{Apply: spec("")}}, Patience: shortPatience,
-	}
-	report, err := sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("lost-after")})
-	if got := expect(t, report, err, `got "with <hidden>"`, `password="<hidden>"`); strings.Contains(got, secretData) {
+	report, err := sweepRuns(t, sweep.Scenario{Controller: leaksAfterError, Steps: []sweep.Step{{Apply: spec("")}}}, "lost-after")
+	got := expect(t, report, err, `.metadata.annotations.failed-with-word: got "with <hidden>"`, `token="<hidden>"`,
+		"update ConfigMap/spec: .metadata.annotations.failed-with-word")
+	if strings.Contains(got, secretData) {
 		t.Error("got the data of a Secret")
 	}
 }
@@ -105,9 +118,6 @@ func TestReportHasNoSecretData(t *testing.T) {
 // These end before the first run with a fault.
 func TestScenariosThatDoNotWork(t *testing.T) {
 	t.Parallel()
-	toyOf := func(reconcile func(*toy, *corev1.ConfigMap) error) sweep.Controller {
-		return newToy(func(c *toy) reconcileFunc { return func(spec *corev1.ConfigMap) error { return reconcile(c, spec) } })
-	}
 	idle := toyOf(func(*toy, *corev1.ConfigMap) error { return nil })
 	works := toyOf(func(c *toy, _ *corev1.ConfigMap) error { return c.ensureSecret(named("copy")) })
 	create := []sweep.Step{{Apply: spec("")}}
@@ -117,7 +127,11 @@ func TestScenariosThatDoNotWork(t *testing.T) {
 	}{
 		"unmet want": {
 			sweep.Scenario{Controller: works, Steps: []sweep.Step{{Apply: spec(""), Want: "{apiVersion: v1, kind: Secret, type: tls}"}}},
-			`error: step 1 does not work even without faults: Secret/*: the step wants it, but .type is "Opaque"`,
+			`error: step 1 does not work even without faults: Secret/*: step 1 wants it, but .type is "Opaque"`,
+		},
+		"nothing to delete": {
+			sweep.Scenario{Controller: works, Steps: []sweep.Step{{Delete: "{apiVersion: v1, kind: Secret}"}}},
+			"error: step 1: the step cannot be taken: no Secret matches",
 		},
 		"no writes": {sweep.Scenario{Controller: idle, Steps: create}, "error: the controller has written nothing"},
 		"unknown kind": {
@@ -154,9 +168,7 @@ func TestScenariosThatDoNotWork(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := test.scenario
-			s.ControlPlane, s.Patience, s.References = plane.ForTest(t), shortPatience, 2
-			report, err := sweep.Run(t.Context(), s, sweep.Options{})
+			report, err := sweepRuns(t, test.scenario, "")
 			expect(t, report, err, test.want)
 		})
 	}

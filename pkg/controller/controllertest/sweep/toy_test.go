@@ -108,7 +108,7 @@ func (c *toy) ensureCopy(spec *corev1.ConfigMap) (hasChanged bool, _ error) {
 
 // ensureSecret creates a Secret with secretData and the namespace, unless it exists.
 func (c *toy) ensureSecret(meta metav1.ObjectMeta) error {
-	secret := &corev1.Secret{ObjectMeta: meta, StringData: map[string]string{"key": secretData + "@" + c.namespace + "\n"}}
+	secret := &corev1.Secret{ObjectMeta: meta, StringData: map[string]string{"key": secretData + "@" + c.namespace + "\nword"}}
 	_, err := c.secrets.Create(c.ctx, secret, metav1.CreateOptions{})
 	return unless(apierrors.IsAlreadyExists, err)
 }

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"flag"
+	"log"
+	"net"
+	"os"
+	"path/filepath"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/yaml"
+)
+
+// runOperator creates a Secret for the ConfigMap named "a". Like many real operators, it starts only
+// if its environment provides what it needs: "webhook", "config-file", "installation", "in-cluster"
+// or "nothing". It returns only with an error.
+func runOperator(needs string) error {
+	flags := flag.NewFlagSet("operator", flag.ExitOnError)
+	webhookPort, configFile := flags.String("webhook-port", "", ""), flags.String("config", "", "")
+	_ = flags.Parse(os.Args[1:]) // It exits after an error.
+
+	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
+	if needs == "in-cluster" {
+		config, err = rest.InClusterConfig()
+	}
+	if err != nil {
+		return err
+	}
+	ctx, core := context.Background(), kubernetes.NewForConfigOrDie(config).CoreV1()
+	switch needs {
+	case "webhook":
+		certs := filepath.Join(os.TempDir(), "k8s-webhook-server", "serving-certs")
+		_, err = tls.LoadX509KeyPair(filepath.Join(certs, "tls.crt"), filepath.Join(certs, "tls.key"))
+		err = errors.Join(err, listen("127.0.0.1:"+*webhookPort))
+	case "config-file":
+		var settings struct{ Metrics struct{ BindAddress string } }
+		content, readErr := os.ReadFile(*configFile)
+		err = errors.Join(readErr, yaml.Unmarshal(content, &settings), listen(settings.Metrics.BindAddress))
+	case "installation":
+		_, err = core.ConfigMaps(os.Getenv("OPERATOR_NAMESPACE")).Get(ctx, "settings", metav1.GetOptions{})
+	}
+	if err != nil {
+		return err
+	}
+
+	_, informer := cache.NewInformerWithOptions(cache.InformerOptions{
+		ListerWatcher: cache.NewListWatchFromClient(core.RESTClient(), "configmaps", "", fields.OneTermEqualSelector("metadata.name", "a")),
+		ObjectType:    &corev1.ConfigMap{},
+		Handler: cache.ResourceEventHandlerFuncs{AddFunc: func(o any) {
+			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+			_, err := core.Secrets(o.(*corev1.ConfigMap).Namespace).Create(ctx, secret, metav1.CreateOptions{})
+			log.Print("create the Secret: ", err)
+		}},
+	})
+	informer.RunWithContext(ctx)
+	return errors.New("the informer has stopped")
+}
+
+// listen occupies an address until the process ends.
+func listen(address string) error {
+	listener, err := net.Listen("tcp", address)
+	if err == nil {
+		go func() { _, _ = listener.Accept() }()
+	}
+	return err
+}

@@ -1,0 +1,71 @@
+//go:build long
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+const installation = `
+{apiVersion: v1, kind: Namespace, metadata: {name: operator-system}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: operator-system}}
+`
+
+// Each recipe of docs/sweep.md is the beginning of a scenario, for an operator that needs it.
+func TestRecipesOfTheGuide(t *testing.T) {
+	guide, err := os.ReadFile("../../docs/sweep.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct{ heading, needs, run string }{
+		{"## Test an upgrade", "nothing", "upgrade"},
+		{"**It needs TLS files", "webhook", "restart"},
+		{"**It takes its ports from a configuration file", "config-file", "restart"},
+		{"**It reads a ConfigMap of its installation", "installation", "restart"},
+		{"**It accepts only an in-cluster configuration", "in-cluster", "restart"},
+	} {
+		t.Run(test.needs, func(t *testing.T) {
+			needFullControlPlane(t)
+			if test.needs == "in-cluster" && runtime.GOOS != "linux" {
+				t.Skip("needs Linux, for unshare")
+			}
+			_, section, _ := strings.Cut(string(guide), test.heading)
+			recipe := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(section)
+			if recipe == nil {
+				t.Fatalf("got no recipe after %q", test.heading)
+			}
+			cmd, stderr := command(t, recipe[1]+"steps: [{apply: "+configMap+", want: {apiVersion: v1, kind: Secret}}]")
+			cmd.Args = []string{cmd.Args[0], "-run", test.run, "scenario.yaml"}
+			writeProject(t, cmd.Dir, test.needs)
+			writeProject(t, filepath.Join(cmd.Dir, "previous"), test.needs)
+
+			report, err := cmd.Output()
+
+			if err != nil || !strings.HasPrefix(string(report), "0 of 1 runs have findings") {
+				t.Errorf("got %v, want one run without findings:\n%s%s", err, stderr, report)
+			}
+		})
+	}
+}
+
+// writeProject writes the files that the recipes refer to.
+func writeProject(t *testing.T, dir, needs string) {
+	for name, content := range map[string]string{
+		"bin/manager":                fmt.Sprintf("#!/bin/sh\nRUN_OPERATOR=%s exec %q \"$@\"\n", needs, os.Args[0]),
+		"config/crd/bases/none.yaml": "# The operator has no kinds of its own.",
+		"installation.yaml":          installation,
+	} {
+		file := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(content), 0o700)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package sweep
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
+)
+
+// upgradeRun is the name of the run that tests an upgrade.
+const upgradeRun = "upgrade"
+
+// playUpgrade returns a function that plays the scenario's Upgrade. plane has the previous CRDs.
+func playUpgrade(plane *controlplane.ControlPlane) func(*run, *result) error {
+	return func(r *run, res *result) error {
+		c, upgrade := newChecker(r, res), r.scenario.Upgrade
+		if err := r.startController(upgrade.Previous); err != nil {
+			return err
+		}
+		if err := playSteps(c, 0, upgrade.AfterStep); err != nil || len(res.findings) > 0 {
+			return err // The caller reports that the previous version has failed.
+		}
+		if err := r.stopController(); err != nil {
+			return err
+		}
+
+		for n := upgrade.AfterStep; n < len(r.user.steps); n++ {
+			if step := r.user.steps[n]; len(step.want)+len(step.gone) == 0 {
+				res.stepsWithoutWant = append(res.stepsWithoutWant, strconv.Itoa(n+1))
+			}
+		}
+
+		r.injector.inject(r.controller)
+		err := takeOver(c, plane)
+		if err == nil {
+			err = playRemainingSteps(c)
+		}
+		if r.ctx.Err() != nil {
+			err = context.Cause(r.ctx)
+		}
+		controllerErr, isControllerError := errors.AsType[controllerError](err)
+		_, isRejection := errors.AsType[*apierrors.StatusError](err)
+		switch {
+		case isControllerError:
+			res.findings = append(res.findings, failure("the new version", "", string(controllerErr)))
+		case r.ctx.Err() != nil: // The sweep itself has failed, or was interrupted.
+			return err
+		case errors.Is(err, errBlocked):
+			res.findings = append(res.findings, failure("the user", err.Error(), ""))
+		case isRejection, meta.IsNoMatchError(err):
+			res.findings = append(res.findings, failure("the API server", "rejects", err.Error()))
+		default:
+			return err
+		}
+		return nil
+	}
+}
+
+// takeOver updates the CRDs, starts the new version, and compares the objects at rest.
+func takeOver(c *checker, plane *controlplane.ControlPlane) error {
+	lastRevision, err := c.scope.cluster.currentRevision(c.ctx)
+	if err != nil {
+		return err
+	}
+	for _, path := range c.scenario.CRDs {
+		if err := plane.ApplyFile(c.ctx, path); err != nil {
+			return err
+		}
+	}
+	c.scope.cluster.mapper.Reset()
+	if err := c.startController(c.scenario.Controller); err != nil {
+		return err
+	}
+	// Without a baseline, only a long idle time shows that the takeover is complete: an operator may
+	// wait for seconds between two workloads. The first wait gives a slow takeover more time before
+	// checkStep reports that it never comes to rest.
+	timeout := c.scenario.Timeout
+	if _, err := c.activity.waitFor(c.ctx, func() (bool, error) { return c.activity.isIdleFor(timeout), nil }); err != nil {
+		return err
+	}
+	if err := c.checkStep(c.scenario.Upgrade.AfterStep-1, timeout); err != nil {
+		return err
+	}
+
+	history := c.recorder.history()
+	before, between := history.splitAt(lastRevision)
+	findings, changes := compare.CompareTakeover(compare.Takeover{
+		Before: before.latest(), Between: between, After: history.latest(), WritesStatus: c.requests.snapshot().statusWriters(),
+	}, c.normalizer)
+	findings, ignoredFindings := c.ignore.Filter(findings)
+	changes, ignoredChanges := c.ignore.Filter(changes)
+	c.result.findings, c.result.changes = append(findings, c.result.findings...), changes
+	c.result.ignored = append(ignoredFindings, ignoredChanges...)
+	return nil
+}
+
+// playRemainingSteps plays the steps after the takeover. Unlike other runs, it goes on in spite of
+// a rollout, so that the rollout does not hide a step that no longer works.
+func playRemainingSteps(c *checker) error {
+	if c.result.hasUnmetWant {
+		return nil
+	}
+	ofTakeover := c.result.findings
+	c.result.findings = nil
+	err := playSteps(c, c.scenario.Upgrade.AfterStep, len(c.scenario.Steps))
+	c.result.findings = compare.AppendNew(ofTakeover, c.result.findings)
+	return err
+}
