@@ -164,6 +164,21 @@ func TestLiftedFreezeLosesNoEvent(t *testing.T) {
 	f.expect(events, "b")
 }
 
+func TestFreezeAlsoHoldsAnEventThatIsAlreadyWaiting(t *testing.T) {
+	f := newFixture(t)
+	events := f.open()
+	liftFirst := f.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true})
+	f.create("a")
+	f.expect(events, "silence")
+
+	liftSecond := f.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true})
+	liftFirst()
+
+	f.expect(events, "silence")
+	liftSecond()
+	f.expect(events, "a")
+}
+
 func TestLag(t *testing.T) {
 	f := newFixture(t)
 	events := f.open()

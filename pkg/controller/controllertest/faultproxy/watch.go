@@ -138,7 +138,7 @@ func (p *Proxy) deliver(w *watch, client io.WriteCloser) {
 		case <-ctx.Done():
 			return
 		}
-		if err := delay(ctx, p.rulesOf(w), e.arrived); err != nil {
+		if err := p.holdBack(w, e); err != nil {
 			return // the client has gone
 		}
 		if e.data == nil {
@@ -147,6 +147,20 @@ func (p *Proxy) deliver(w *watch, client io.WriteCloser) {
 		if _, err := client.Write(e.data); err != nil {
 			return
 		}
+	}
+}
+
+// holdBack waits until all rules of a watch allow an event, including the rules that are added meanwhile.
+func (p *Proxy) holdBack(w *watch, e event) error {
+	for passed := 0; ; {
+		remaining := p.rulesOf(w)[passed:] // rules are only ever appended
+		if len(remaining) == 0 {
+			return nil
+		}
+		if err := delay(w.request.Context(), remaining, e.arrived); err != nil {
+			return err
+		}
+		passed += len(remaining)
 	}
 }
 
