@@ -4,35 +4,49 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
-
-	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 // Another writer can replace a configured field by one that cannot coexist with it: a port by one with the same name and
 // another number, or one kind of probe by another. An apply then adds the configured field and keeps the replacement,
 // and the API server rejects the result. An apply only removes fields that its field manager owns. So the Set first makes
 // itself the owner of the replacement, and then applies again.
+//
+// Taking ownership is a write that stays even if the second apply fails, and the next apply that succeeds then removes the
+// fields. So the Set takes ownership only after a dry run has shown that the child is valid without the replacements.
 
-// evictReplacements retries a patch that was rejected because of a replacement. If it was rejected for any other reason,
-// or that cannot be found out, evictReplacements returns rejection.
+// evictReplacements retries a patch that was rejected because of replacements. If it was also rejected for any other reason,
+// or that cannot be found out, evictReplacements writes nothing and returns rejection.
 func (s *Set[T]) evictReplacements(ctx context.Context, patch *unstructured.Unstructured, rejection error) (none T, _ error) {
+	status, ok := errors.AsType[*apierrors.StatusError](rejection)
+	if !ok || status.ErrStatus.Details == nil {
+		return none, rejection
+	}
 	live, err := s.getLive(ctx, patch) // the cache may lack some managedFields
 	if err != nil {
 		return none, rejection
 	}
-	replacements := s.findReplacements(patch, live, rejection)
-	if replacements.Empty() || !s.validAlone(ctx, patch) {
+	paths := findReplacements(s.locate(live, patch), status.ErrStatus.Details.Causes)
+	if len(paths) == 0 {
+		return none, rejection
+	}
+	roots := fieldpath.NewSet(paths...)
+	replacements := within(s.allFields(live), roots).Union(roots) // a rejected default has no field manager
+	entries := s.takeOwnership(live.GetManagedFields(), replacements, patch.GetAPIVersion())
+	live.SetManagedFields(entries)
+	switch err := s.dryRun(ctx, patch, s.locate(live, patch)); {
+	case apierrors.IsConflict(err):
+		return none, err
+	case err != nil:
 		return none, rejection
 	}
 
-	entries := s.takeOwnership(live.GetManagedFields(), replacements, patch.GetAPIVersion())
 	live.SetResourceVersion(patch.GetResourceVersion()) // write only to the version whose owner was checked
 	patched, err := s.patchMetadata(ctx, live, "managedFields", entries)
 	if err != nil {
@@ -40,21 +54,6 @@ func (s *Set[T]) evictReplacements(ctx context.Context, patch *unstructured.Unst
 	}
 	patch.SetResourceVersion(patched.GetResourceVersion())
 	return s.send(ctx, patch)
-}
-
-// findReplacements returns the fields of live that may be in the way of patch: the siblings of a configured field that
-// live lacks, and what the API server has named in its rejection. It leaves out those that the Set owns.
-func (s *Set[T]) findReplacements(patch *unstructured.Unstructured, live T, rejection error) *fieldpath.Set {
-	all := s.allFields(live)
-	parents := fieldpath.NewSet()
-	for _, absent := range s.missingFields(all, patch, live) { // a field without any manager is absent
-		if len(absent) > 2 && *absent[0].FieldName != "metadata" { // never evict the whole spec, or labels and annotations
-			parents.Insert(absent[:len(absent)-1])
-		}
-	}
-	rejected := rejectedFields(rejection, patch, live)
-	suspects := within(all, parents.Union(rejected)).Union(rejected) // a rejected default has no manager, and is not in all
-	return suspects.Difference(s.ourFields(live))
 }
 
 // takeOwnership moves fields from all other entries into that of this Set. It modifies entries, and returns them.
@@ -79,37 +78,30 @@ func (s *Set[T]) takeOwnership(entries []metav1.ManagedFieldsEntry, fields *fiel
 	return entries
 }
 
-// rejectedFields returns the fields that the API server objects to, and that only the live child has. They may be defaults, which
-// have no manager, such as the rollingUpdate of a Deployment whose strategy becomes Recreate. Fields within lists are not found.
-func rejectedFields(rejection error, patch *unstructured.Unstructured, live informer.Object) *fieldpath.Set {
-	fields := fieldpath.NewSet()
-	status, ok := errors.AsType[*apierrors.StatusError](rejection)
-	if !ok || status.ErrStatus.Details == nil {
-		return fields
-	}
-	content := contentOf(live)
-	for _, cause := range status.ErrStatus.Details.Causes {
-		path := strings.Split(cause.Field, ".")
-		_, isLive := lookUp(content, path)
-		_, isConfigured := lookUp(patch.Object, path)
-		if isLive && !isConfigured && len(path) > 2 && path[0] == "spec" { // never evict a field directly below spec
-			fields.Insert(pathOf(path...))
+// locate returns the location of a whole child.
+func (s *Set[T]) locate(live T, patch *unstructured.Unstructured) location {
+	theirs := fieldpath.NewSet()
+	for _, entry := range live.GetManagedFields() {
+		if !s.isOurs(entry) {
+			theirs = theirs.Union(s.fieldsOf(entry))
 		}
 	}
-	return fields
+	return location{live: contentOf(live), configured: patch.Object, ours: s.ourFields(live), theirs: theirs}
 }
 
-// validAlone reports whether patch is valid without the fields of other writers. It sends a create as a dry run, which
-// the API server validates before it finds that the name is in use.
-func (s *Set[T]) validAlone(ctx context.Context, patch *unstructured.Unstructured) bool {
-	data, _ := json.Marshal(patch.Object) // cannot fail: it was decoded from JSON
-	var child T
-	if err := json.Unmarshal(data, &child); err != nil {
-		return false // a field has the wrong type
+// dryRun asks the API server whether it accepts the predicted result of patch. It sends that as a JSON patch, because a Set does
+// not need the permission to update. The result has the resourceVersion of patch, so dryRun returns a Conflict if that is stale.
+func (s *Set[T]) dryRun(ctx context.Context, patch *unstructured.Unstructured, root location) error {
+	var operations []map[string]any
+	for name, field := range root.fields() {
+		if !untracked.Has(field.path) {
+			operations = append(operations, map[string]any{"op": "add", "path": "/" + name, "value": field.merged()})
+		}
 	}
-	child.SetResourceVersion("")
-	_, err := s.client(child.GetNamespace()).Create(ctx, child, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-	return apierrors.IsAlreadyExists(err) || apierrors.IsForbidden(err) // quota, too, is checked after validation
+	data, _ := json.Marshal(operations) // cannot fail: it was decoded from JSON
+	options := metav1.PatchOptions{FieldManager: s.fieldManager, DryRun: []string{metav1.DryRunAll}}
+	_, err := s.client(patch.GetNamespace()).Patch(ctx, patch.GetName(), types.JSONPatchType, data, options)
+	return err
 }
 
 // within returns the fields that are at or below one of roots.

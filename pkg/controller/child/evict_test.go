@@ -8,6 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
 // In the tests of eviction, another writer has replaced the port 80 by a port 9090 with the same name. The API server
@@ -18,65 +20,85 @@ const (
 	port80Fields   = `f:ports: {'k:{"port":80,"protocol":"TCP"}': {.: {}, f:name: {}, f:port: {}}}`
 	port9090Fields = `f:ports: {'k:{"port":9090,"protocol":"TCP"}': {.: {}, f:name: {}, f:port: {}}}`
 
-	dryRunCreate  = "create prod/x dryRun"
+	dryRunPatch   = "patch prod/x dryRun"
 	patchVersion7 = "merge-patch prod/x resourceVersion=7"
 )
 
-func serviceWithReplacedPort(t *testing.T) object {
-	return newChild(t, webService, managedBy(
-		ours(`{f:spec: {f:type: {}}}`),
-		theirs(`{f:spec: {f:externalIPs: {}, `+port9090Fields+`}}`)))
+var (
+	duplicateName    = field.Duplicate(field.NewPath("spec", "ports").Index(1).Child("name"), "http")
+	errDuplicateName = invalid(duplicateName)
+)
+
+func invalid(causes ...*field.Error) error {
+	return apierrors.NewInvalid(schema.GroupKind{Kind: "Service"}, "x", causes)
 }
 
-func TestRejectedApplyIsRetriedOnlyIfAReplacementIsTheCause(t *testing.T) {
+func serviceWithReplacedPort(t *testing.T) object {
+	service := newChild(t, webService, managedBy(
+		ours(`{f:spec: {f:type: {}}}`),
+		theirs(`{f:spec: {f:externalIPs: {}, `+port9090Fields+`}}`)))
+	service.Object["spec"] = parseYAML(`{type: ClusterIP, externalIPs: [192.0.2.1], ports: [{name: http, port: 9090, protocol: TCP}]}`)
+	return service
+}
+
+func TestRejectedApplyIsRetriedOnlyIfReplacementsAreTheCause(t *testing.T) {
 	replaced := serviceWithReplacedPort(t)
-	patched := changed(replaced, atVersion("8"))
-	portIsIntact := changed(replaced, managedBy(ours(`{f:spec: {`+port80Fields+`}}`), theirs(`{f:spec: {f:type: {}}}`)))
-	typeIsRemoved := changed(replaced, managedBy(ours(`{f:spec: {`+port80Fields+`}}`), theirs(`{f:spec: {f:externalIPs: {}}}`)))
+	portIsIntact := newChild(t, webService, managedBy(ours(`{f:spec: {`+port80Fields+`}}`), theirs(`{f:spec: {f:type: {}}}`)))
+	errBelowSpec := invalid(field.Forbidden(field.NewPath("spec", "externalIPs"), "not with this type"))
 
 	for name, test := range map[string]struct {
-		calls   []call // after the rejected apply
-		wantErr error
+		rejection error
+		calls     []call // after the rejected apply
+		wantErr   error
 	}{
-		"the configuration is valid alone": {
+		"the child is valid without the replacement": {
+			rejection: errDuplicateName,
 			calls: []call{
 				{request: get, response: replaced},
-				{request: dryRunCreate, err: errAlreadyExists},
-				{request: patchVersion7, response: patched},
+				{request: dryRunPatch, response: replaced},
+				{request: patchVersion7, response: changed(replaced, atVersion("8"))},
 				{request: applyVersion8},
 			},
 		},
-		"an exhausted quota does not make it invalid": {
-			calls: []call{
-				{request: get, response: replaced},
-				{request: dryRunCreate, err: errForbidden},
-				{request: patchVersion7, response: patched},
-				{request: applyVersion8},
-			},
+		"the child would still be invalid": {
+			rejection: errDuplicateName,
+			calls:     []call{{request: get, response: replaced}, {request: dryRunPatch, err: errInvalid}},
+			wantErr:   errDuplicateName,
 		},
-		"the configuration is invalid by itself": {
+		"the dry run finds that the child has changed": {
+			rejection: errDuplicateName,
 			calls: []call{
 				{request: get, response: replaced},
-				{request: dryRunCreate, err: apierrors.NewInvalid(ownerKind.GroupKind(), "dry run", nil)},
+				{request: dryRunPatch, err: errConflict},
+				{request: get, err: errUnavailable}, // Apply starts over
 			},
-			wantErr: errInvalid,
+			wantErr: errUnavailable,
+		},
+		"the rejection names no field": {
+			rejection: errInvalid,
+			calls:     []call{{request: get, response: replaced}},
+			wantErr:   errInvalid,
 		},
 		"no configured field is absent": {
-			calls:   []call{{request: get, response: portIsIntact}},
-			wantErr: errInvalid,
+			rejection: errDuplicateName,
+			calls:     []call{{request: get, response: portIsIntact}},
+			wantErr:   errDuplicateName,
 		},
-		"a field directly below spec is absent, whose siblings are never evicted": {
-			calls:   []call{{request: get, response: typeIsRemoved}},
-			wantErr: errInvalid,
+		"the rejection names a field directly below spec, which is never evicted": {
+			rejection: errBelowSpec,
+			calls:     []call{{request: get, response: replaced}},
+			wantErr:   errBelowSpec,
 		},
 		"the get fails": {
-			calls:   []call{{request: get, err: errUnavailable}},
-			wantErr: errInvalid,
+			rejection: errDuplicateName,
+			calls:     []call{{request: get, err: errUnavailable}},
+			wantErr:   errDuplicateName,
 		},
 		"the patch is for the version whose owner was checked, not for a newer one": {
+			rejection: errDuplicateName,
 			calls: []call{
 				{request: get, response: changed(replaced, atVersion("8"))},
-				{request: dryRunCreate, err: errAlreadyExists},
+				{request: dryRunPatch, response: replaced},
 				{request: patchVersion7, err: errConflict},
 				{request: get, err: errUnavailable}, // Apply starts over
 			},
@@ -84,7 +106,7 @@ func TestRejectedApplyIsRetriedOnlyIfAReplacementIsTheCause(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			calls := slices.Concat([]call{{request: applyVersion7, err: errInvalid}}, test.calls)
+			calls := slices.Concat([]call{{request: applyVersion7, err: test.rejection}}, test.calls)
 			set, server := newSet(t, calls, replaced)
 
 			_, err := set.Apply(t.Context(), newOwner(), parse(t, webService))
@@ -100,9 +122,9 @@ func TestRejectedApplyIsRetriedOnlyIfAReplacementIsTheCause(t *testing.T) {
 func TestEvictionTakesOverOnlyTheReplacement(t *testing.T) {
 	replaced := serviceWithReplacedPort(t)
 	set, server := newSet(t, []call{
-		{request: applyVersion7, err: errInvalid},
+		{request: applyVersion7, err: errDuplicateName},
 		{request: get, response: replaced},
-		{request: dryRunCreate, err: errAlreadyExists},
+		{request: dryRunPatch, response: replaced},
 		{request: patchVersion7, response: changed(replaced, atVersion("8"))},
 		{request: applyVersion8},
 	}, replaced)

@@ -1,0 +1,141 @@
+package child_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+)
+
+// injections are what another writer adds beside a configuration. Each has "injected" in its name or value.
+var injections = []string{
+	setField(podSpec+"/containers/-", "{name: injected, image: sidecar, ports: [{containerPort: 81}]}"),
+	setField(podSpec+"/volumes/-", "{name: injected, emptyDir: {}}"),
+	setField(podSpec+"/priorityClassName", "injected"),
+	setField(container+"/workingDir", "/injected"),
+	setField(container+"/env/-", "{name: injected}"),
+	setField(container+"/ports/-", "{name: injected, containerPort: 82}"),
+}
+
+// editedDeployment returns deployment after pairs of old and new texts are replaced. It also gets new fields in the pod and in the
+// container, and new list items. The live child lacks those just as it lacks a field that was replaced.
+func editedDeployment(oldAndNew ...string) string {
+	withMore := strings.NewReplacer(
+		"      containers:", "      nodeSelector: {pool: a}\n      containers:",
+		"        env:", "        args: [a]\n        volumeMounts: [{name: v, mountPath: /v}]\n        env:\n        - {name: C, value: c}",
+	).Replace(deployment)
+	return strings.NewReplacer(oldAndNew...).Replace(withMore)
+}
+
+func (f *fixture) expectInjections() {
+	f.t.Helper()
+	spec, _ := json.Marshal(f.live().Object["spec"]) // cannot fail: it was decoded from JSON
+	if got := strings.Count(string(spec), "injected"); got != len(injections) {
+		f.t.Errorf("got %d injected fields, want %d, in %s", got, len(injections), spec)
+	}
+}
+
+func TestEvictionKeepsWhatTheRejectionDoesNotName(t *testing.T) {
+	replacedPort := setField(container+"/ports/0/containerPort", "9090")
+	recreate := []string{"paused: true", "paused: true\n  strategy: {type: Recreate}"}
+	for name, test := range map[string]struct {
+		replacements []string // by another writer
+		edit         []string // of the configuration
+	}{
+		"a switch to Recreate": {edit: recreate},
+		"a replaced port":      {replacements: []string{replacedPort}},
+		"both":                 {replacements: []string{replacedPort}, edit: recreate},
+		"a replaced probe":     {replacements: []string{setField(container+"/readinessProbe", "{tcpSocket: {port: 1}}")}},
+		"a probe that is validated before the configured one": {
+			replacements: []string{setField(container+"/readinessProbe", "{exec: {command: [a]}}")},
+		},
+		"a replaced volume that is mounted": {
+			replacements: []string{removeField(podSpec + "/volumes/0/emptyDir"), setField(podSpec+"/volumes/0/hostPath", "{path: /}")},
+		},
+		"a volume whose kind the API server misspells": {
+			replacements: []string{removeField(podSpec + "/volumes/0/emptyDir"), setField(podSpec+"/volumes/0/secret", "{secretName: a}")},
+			edit:         []string{"emptyDir: {}", "downwardAPI: {}"},
+		},
+		"two replaced variables, whose indexes change": {
+			replacements: []string{
+				removeField(container + "/env/0/value"), setField(container+"/env/0/valueFrom", "{fieldRef: {fieldPath: metadata.name}}"),
+				removeField(container + "/env/1/valueFrom"), setField(container+"/env/1/value", "b"),
+			},
+		},
+		"reordered variables, of which one is replaced": {
+			replacements: []string{setField(container+"/env/-", "{name: A, valueFrom: {fieldRef: {fieldPath: metadata.name}}}"),
+				removeField(container + "/env/0")},
+		},
+		"a switch to Recreate, and to another probe": {
+			edit: append([]string{"httpGet: {port: 80}", "tcpSocket: {port: 80}"}, recreate...),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, deployments)
+			f.mustApply(deployment)
+			f.edit(append(test.replacements, injections...)...)
+			f.syncCache()
+
+			f.mustApply(editedDeployment(test.edit...))
+
+			f.expectInjections()
+		})
+	}
+}
+
+func TestRejectedApplyWritesNothing(t *testing.T) {
+	for name, edit := range map[string][]string{
+		"an immutable field":                       {"{a: b}", "{a: c}"},
+		"an invalid label":                         {"kind: Deployment", "kind: Deployment\nmetadata: {labels: {a: '-'}}"},
+		"a request above the other writer's limit": {"{limits: {cpu: 0.5}}", "{limits: {cpu: 0.5}, requests: {memory: 2Gi}}"},
+		"an invalid value":                         {"pool: a", "pool: '-'"},
+		"a conflict with the sidecar, which replaces nothing": {"nodeSelector:", "hostNetwork: true\n      nodeSelector:",
+			"containerPort: 80}", "containerPort: 80}, {containerPort: 81, hostPort: 81}"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, deployments)
+			f.mustApply(deployment)
+			f.edit(injections...)
+			f.edit(setField(podSpec+"/containers/1/ports/0/hostPort", "81"),
+				setField(container+"/resources/limits/memory", "1Gi"), setField(container+"/resources/requests", "{cpu: 100m}"))
+			f.edit(setField(container+"/ports/0/containerPort", "9090")) // an eviction could resolve one of the causes
+			f.syncCache()
+			before := f.live()
+
+			if _, err := f.apply(editedDeployment(edit...)); !apierrors.IsInvalid(err) {
+				t.Fatalf("got error %v, want Invalid", err)
+			}
+
+			after := f.live()
+			if diff := cmp.Diff(content(before), content(after)); diff != "" {
+				t.Errorf("content (-before +after):\n%s", diff)
+			}
+			if diff := cmp.Diff(before.GetManagedFields(), after.GetManagedFields()); diff != "" {
+				t.Errorf("managedFields (-before +after):\n%s", diff)
+			}
+			f.mustApply(editedDeployment())
+			f.expectInjections()
+		})
+	}
+}
+
+func TestEvictionKeepsAnImmutableFieldOfAnotherWriter(t *testing.T) {
+	f := newFixture(t, services)
+	f.mustApply(service)
+	f.edit(setField("/spec/type", "LoadBalancer"), setField("/spec/loadBalancerClass", "example.com/theirs"))
+	loadBalancer := strings.Replace(service, "spec: {", "spec: {type: LoadBalancer, ", 1)
+	f.syncCache()
+	want := f.mustApply(loadBalancer)
+	f.edit(setField("/spec/ports/0/port", "9090"))
+	f.syncCache()
+
+	got := f.mustApply(loadBalancer)
+
+	ignoreNodePort := cmpopts.IgnoreMapEntries(func(name string, _ any) bool { return name == "nodePort" })
+	if diff := cmp.Diff(content(want), content(got), ignoreNodePort); diff != "" {
+		t.Errorf("content after the revert (-want +got):\n%s", diff)
+	}
+}
