@@ -372,6 +372,55 @@ func TestRouteSaysWhatTheGatewaySays(t *testing.T) {
 	f.waitForRouteCondition("Ready", "False WaitingForGateway")
 }
 
+func TestServingRouteMovesOnlyToListenersThatAreProgrammed(t *testing.T) {
+	t.Parallel()
+	const programmed = "Accepted=True Programmed=True"
+	for reason, listener := range map[string]string{
+		"InvalidCertificateRef": "Accepted=True ResolvedRefs=False:InvalidCertificateRef Programmed=False:Invalid",
+		"HostnameConflict":      "Accepted=False:Invalid Conflicted=True:HostnameConflict",
+		"Pending":               "Accepted=True Programmed=False:Pending",
+	} {
+		t.Run(reason, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, sharedCluster(t))
+			f.startControllers()
+			f.createService("shop", 80)
+			f.createSecret("tls")
+			f.createRoute("web", "", "shop")
+			f.patchRoute(`{"hostnames": ["shop.example.com", "www.example.com"]}`)
+			f.waitForHTTPRoute("two hostnames", func(r *gatewayv1.HTTPRoute) bool { return len(r.Spec.Hostnames) == 2 })
+			f.patchRoute(`{"tlsSecret": "tls"}`)
+
+			f.reportAsGateway(accepted, programmed, listener)
+			f.waitForRouteCondition("Ready", "False "+reason)
+			f.settle()
+			f.waitForHTTPRoute("it still attached to the Gateway", attachedTo("Gateway"))
+
+			f.reportAsGateway(accepted, programmed, programmed)
+			f.waitForHTTPRoute("it attached to the ListenerSet", attachedTo("ListenerSet"))
+		})
+	}
+}
+
+func attachedTo(kind gatewayv1.Kind) func(*gatewayv1.HTTPRoute) bool {
+	return func(r *gatewayv1.HTTPRoute) bool { return *r.Spec.ParentRefs[0].Kind == kind }
+}
+
+func TestBackendWithoutWeightNeedsNoService(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, sharedCluster(t))
+	f.startControllers()
+	f.createService("shop", 80)
+	f.createRoute("web", "", "shop", "deleted")
+	f.waitForRouteCondition("Ready", "False ServiceMissing")
+
+	f.patchRoute(`{"backends": [{"service": "shop", "port": 80}, {"service": "deleted", "port": 80, "weight": 0}]}`)
+
+	f.waitForRouteCondition("Ready", "False WaitingForGateway")
+	f.reportAsGateway(accepted, "", "")
+	f.waitForRouteCondition("Ready", "True Accepted")
+}
+
 func TestRouteDependencies(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, sharedCluster(t))

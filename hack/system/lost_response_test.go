@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 )
@@ -41,9 +40,6 @@ func TestLostResponseCausesNoFalseReady(t *testing.T) {
 
 func TestLostResponseKeepsTheListenerSetUnderItsHTTPRoute(t *testing.T) {
 	t.Parallel()
-	attachedTo := func(kind gatewayv1.Kind) func(*gatewayv1.HTTPRoute) bool {
-		return func(r *gatewayv1.HTTPRoute) bool { return *r.Spec.ParentRefs[0].Kind == kind }
-	}
 	for _, listsFail := range []bool{false, true} {
 		t.Run(fmt.Sprint("lists fail: ", listsFail), func(t *testing.T) {
 			t.Parallel()

@@ -111,7 +111,12 @@ func listenerSetProblem(set *gatewayv1.ListenerSet, gateway *gatewayv1.Gateway, 
 		}
 		return status.Progressing("WaitingForGateway", notReportedMessage(gateway, "ListenerSet")+useListenerAdvice)
 	}
-	// A ListenerSet is Accepted as soon as one listener is. Another one may still be in conflict over its hostname.
+	return reportedListenerSetProblem(set)
+}
+
+// reportedListenerSetProblem looks at each listener first, because a ListenerSet is Accepted as soon as one listener is. Another
+// listener may still be in conflict over its hostname, or lack its certificate.
+func reportedListenerSetProblem(set *gatewayv1.ListenerSet) status.State {
 	for _, l := range set.Status.Listeners {
 		if problem := reportedProblem("listener "+string(l.Name), l.Conditions, set.Generation); problem != (status.State{}) {
 			return problem

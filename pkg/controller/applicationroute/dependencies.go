@@ -8,6 +8,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
@@ -43,6 +44,9 @@ func (c *Controller) lookUpDependencies(route *v1alpha1.ApplicationRoute) depend
 	d := dependencies{missingCRD: c.missingCRD(route), gatewayKey: c.gatewayOf(route)}
 
 	for _, backend := range route.Spec.Backends {
+		if ptr.Deref(backend.Weight, 1) == 0 {
+			continue // it gets no traffic, so the gateway alone decides whether its Service has to exist
+		}
 		service, err := c.services.Get(cache.NewObjectName(route.Namespace, backend.Service))
 		if err != nil {
 			d.addFailedGet("Service", backend.Service, err)

@@ -54,7 +54,7 @@ func sectionName(route *v1alpha1.ApplicationRoute) gatewayv1.SectionName {
 	return gatewayv1.SectionName(ptr.Deref(route.Spec.Gateway, v1alpha1.GatewayReference{}).SectionName)
 }
 
-// stayOnGateway keeps an HTTPRoute attached to its Gateway while its ListenerSet is not accepted, so that adding a
+// stayOnGateway keeps an HTTPRoute attached to its Gateway while its ListenerSet is not serving, so that adding a
 // tlsSecret causes no outage. Hostnames that were added since are left out: they must never be served without TLS.
 func stayOnGateway(desired *gatewayv1ac.HTTPRouteApplyConfiguration, current *gatewayv1.HTTPRoute) {
 	served := slices.DeleteFunc(slices.Clone(desired.Spec.Hostnames), func(h gatewayv1.Hostname) bool {
