@@ -92,6 +92,7 @@ func (c *CronJob) Plan(jobs []*batchv1.Job, now time.Time) (Plan, error) {
 	}
 	if due.Unix() > plan.Status.LastSlot {
 		plan.Create = c.job(due)
+		plan.Status.LastSlot = due.Unix() // the Job may be deleted before a later reconcile sees it
 	}
 	return plan, nil
 }
