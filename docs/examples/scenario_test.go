@@ -55,6 +55,17 @@ func TestChildWithAnotherName(t *testing.T) {
 	c.waitFor(deploymentPath+"www", `"generation":1,.*"replicas":3`)
 }
 
+func TestAnnotationPausesAControllerThatKnowsNothingOfIt(t *testing.T) {
+	c := install(t, plane.ForTest(t))
+	p := c.start()
+	c.apply("Foo", "{namespace: NS, name: shop, annotations: {steadwatch.tejo.dev/paused: not yet}}", "{deploymentName: web, replicas: 2}")
+	p.waitFor(p.debug+c.expand("/debug/explain?kind=foo&key=NS/shop"), `(?s)^paused: .*not yet.*success`)
+	c.waitFor(deploymentPath+"web", notFound)
+
+	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: web, replicas: 2}")
+	c.waitFor(deploymentPath+"web", `"replicas":2`)
+}
+
 func TestForegroundDeletionRecreatesNoChild(t *testing.T) {
 	c := install(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
 	p := c.start()

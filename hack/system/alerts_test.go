@@ -73,6 +73,6 @@ func TestEachAlertHasARunbook(t *testing.T) {
 func metricsInAlerts(t *testing.T) []string {
 	names := regexp.MustCompile(`\b(steadwatch|workqueue|leader_election)_\w+`).FindAllString(read(t, alertsFile), -1)
 	return slices.DeleteFunc(names, func(name string) bool {
-		return name == "steadwatch_shard_objects" || name == "steadwatch_objects_not_ready"
+		return name == "steadwatch_shard_objects" || name == "steadwatch_objects_not_ready" || name == "steadwatch_objects_paused"
 	})
 }

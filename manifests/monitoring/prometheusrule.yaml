@@ -174,3 +174,18 @@ spec:
       annotations:
         summary: "{{ $value }} {{ $labels.kind }} objects{{ with $labels.namespace }} in namespace {{ . }}{{ end }} are not Ready: {{ $labels.reason }}."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-not-ready.md
+
+    # The range bridges a change of leader, and a restart of a controller with one replica. Each would start the day again.
+    - alert: SteadwatchObjectsPaused
+      expr: |
+        label_replace(
+          sum by (kind, object_namespace) (
+            max by (kind, object_namespace, shard) (last_over_time(steadwatch_objects_paused[15m]))),
+          "namespace", "$1", "object_namespace", "(.*)")
+      for: 24h
+      labels:
+        severity: warning
+        audience: tenant
+      annotations:
+        summary: "{{ $labels.kind }} objects{{ with $labels.namespace }} in namespace {{ . }}{{ end }} have been paused for a day, now {{ $value }} of them."
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-paused.md

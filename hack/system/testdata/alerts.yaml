@@ -247,6 +247,22 @@ tests:
     exp_samples:
     - {labels: '{alertname="SteadwatchObjectsNotReady", severity="info", namespace="shop"}', value: 1}
 
+- name: a pause of a day, with ten minutes without a leader, and a shorter pause
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_objects_paused{instance="a", controller="snapshot", kind="Snapshot", namespace="system", object_namespace="shop"}', values: 2x600 stale}
+  - {series: 'steadwatch_objects_paused{instance="b", controller="snapshot", kind="Snapshot", namespace="system", object_namespace="shop"}', values: _x610 2x900}
+  - {series: 'steadwatch_objects_paused{instance="b", controller="snapshot", kind="Snapshot", namespace="system", object_namespace="bank"}', values: _x610 1x900}
+  alert_rule_test:
+  - {alertname: SteadwatchObjectsPaused, eval_time: 23h55m, exp_alerts: []}
+  - alertname: SteadwatchObjectsPaused
+    eval_time: 24h5m
+    exp_alerts:
+    - exp_labels: {severity: warning, audience: tenant, kind: Snapshot, namespace: shop, object_namespace: shop}
+      exp_annotations:
+        summary: Snapshot objects in namespace shop have been paused for a day, now 2 of them.
+        runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-paused.md
+
 - name: everything is wrong, and only the leader counts
   interval: 1m
   input_series:

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/pause"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
@@ -122,8 +123,8 @@ func (s *Set[T]) recordRevert(owner metav1.Object, child T, drifts []drift) {
 		return
 	}
 	s.Events.Event(object, corev1.EventTypeWarning, "Reverted", status.Sanitize(fmt.Sprintf(
-		"%v %q: reverted %s. Change the %s instead. Fields that were added are still there.",
-		s.cached, child.GetName(), changes, s.ownerKind.Kind)))
+		"%v %q: reverted %s. Change the %s instead, or pause it with the annotation %s=REASON. Fields that were added are still there.",
+		s.cached, child.GetName(), changes, s.ownerKind.Kind, pause.Annotation)))
 }
 
 // describeForeignChanges lists a few of the foreign drifts, and prefers those whose writer is known. It returns "" if

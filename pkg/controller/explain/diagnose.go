@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/pause"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -24,6 +25,7 @@ type verdict string
 const (
 	broken      verdict = "broken"      // the controller or its environment is at fault
 	blocked     verdict = "blocked"     // until a user intervenes
+	paused      verdict = "paused"      // by an annotation
 	unknown     verdict = "unknown"     // to this process
 	retrying    verdict = "retrying"    // with backoff, after an error that may be transient
 	progressing verdict = "progressing" // the controller or Kubernetes is working on it
@@ -60,7 +62,7 @@ func (d diagnosis) sanitized() diagnosis {
 
 // worst sorts diagnoses by the severity of their verdict and then by age, and returns at most the first n.
 func worst(all []diagnosis, n int) []diagnosis {
-	order := []verdict{broken, blocked, unknown, retrying, progressing, converged}
+	order := []verdict{broken, blocked, paused, unknown, retrying, progressing, converged}
 	slices.SortFunc(all, func(a, b diagnosis) int {
 		worse := slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict)
 		return cmp.Or(worse, a.Since.Compare(b.Since), cmp.Compare(a.Key, b.Key))
@@ -181,11 +183,16 @@ func diagnoseExternalKey(e controller.Entry) diagnosis {
 		Do: "Check the result of its reconciles."}
 }
 
-// diagnoseCachedObject returns a problem if the object is not in the cache, or is undecodable.
+// diagnoseCachedObject returns a problem if the object is not in the cache, is paused, or is undecodable.
 func (s *snapshot) diagnoseCachedObject(e controller.Entry, o metav1.Object) diagnosis {
 	if o == nil {
 		return diagnosis{Verdict: unknown, Stage: atCache, Why: "there is no such object",
 			Do: "kubectl get " + s.resource + " --all-namespaces"}
+	}
+	if pause.IsPaused(o) {
+		reason := o.GetAnnotations()[pause.Annotation]
+		return diagnosis{Verdict: paused, Stage: atWorker, Why: "its reconciles are paused, with the reason: " + reason,
+			Do: "To resume, remove the annotation " + pause.Annotation + ". Until then, the status keeps its last value."}
 	}
 	if undecodable, ok := o.(*informer.UndecodableError); ok && undecodable.DeletionTimestamp == nil {
 		return diagnosis{Verdict: blocked, Stage: atCache, Why: undecodable.Error(), Do: undecodable.Fix(s.resource),

@@ -21,6 +21,7 @@
 //	controller.go      Add, and what a controller consists of
 //	registry.go        the controllers and clusters, by name
 //	workers.go         the life of one controller: when its reconciles start, and when they are canceled
+//	pause.go           which objects are not reconciled, because of an annotation
 //	queue.go           the rate limiter, the number of workers and the shares that each controller gets
 //	internal/election  the Lease and the fence
 //	internal/metrics   the metrics, and how to add one

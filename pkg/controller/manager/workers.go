@@ -57,13 +57,17 @@ func (m *Manager) runWorkers(ctx context.Context, c *managed) error {
 	})
 }
 
-// reconcile calls the controller's own function, if this process is the leader and the caches for the key can be used.
+// reconcile calls the controller's own function, if this process is the leader, the caches for the key can be used, and the
+// object is not paused.
 func (m *Manager) reconcile(ctx context.Context, c *managed, key cache.ObjectName) (controller.Result, error) {
 	if !m.election.IsLeader() { // after the process was suspended, a worker may wake up before lead does
 		return controller.Result{}, election.ErrLeaseLost
 	}
 	if err := informer.SyncError(key.Namespace, c.required...); err != nil {
 		return controller.Result{RequeueAfter: time.Second, Reason: err.Error()}, nil
+	}
+	if c.isPaused(key) {
+		return controller.Result{Reason: "paused"}, nil
 	}
 	return c.reconcile(ctx, key)
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/pause"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
@@ -88,6 +89,9 @@ func (c *Controller) ConvergenceHandler() cache.ResourceEventHandler {
 			key := cache.MetaObjectToName(o)
 			if o.GetGeneration() != before.(metav1.Object).GetGeneration() {
 				changedAt.Store(key, time.Now())
+			}
+			if pause.IsPaused(o) || pause.IsPaused(before.(metav1.Object)) {
+				changedAt.Delete(key) // a pause says nothing about how fast the controller is
 			}
 			if since, found := changedAt.Load(key); found && isReady(o) {
 				changedAt.Delete(key)

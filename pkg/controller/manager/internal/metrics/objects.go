@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/pause"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -26,6 +27,7 @@ const (
 const otherValues = "_other"
 
 // CollectNotReady counts the objects of a controller that are undecodable or have a Ready condition that is not True.
+// It leaves out paused objects, whose status is not kept up to date.
 func CollectNotReady(samples chan<- prometheus.Metric, controller string, primary []*informer.Informer) {
 	kind, reasons := notReadyReasons(primary)
 	limitNamespaces(reasons)
@@ -43,6 +45,9 @@ func notReadyReasons(primary []*informer.Informer) (kind string, reasons map[str
 	reasons = map[string][]string{}
 	for _, i := range primary {
 		for _, o := range i.Items() {
+			if pause.IsPaused(o) {
+				continue
+			}
 			namespace := o.GetNamespace()
 			if undecodable, ok := o.(*informer.UndecodableError); ok {
 				kind = cmp.Or(kind, undecodable.Kind) // that is empty in protobuf, so prefer the kind of a decoded object
@@ -56,6 +61,30 @@ func notReadyReasons(primary []*informer.Informer) (kind string, reasons map[str
 		}
 	}
 	return kind, reasons
+}
+
+// CollectPaused counts the paused objects of a controller. The reason for a pause is free text, so it is not a label.
+func CollectPaused(samples chan<- prometheus.Metric, controller string, primary []*informer.Informer) {
+	var kind string
+	var namespaces []string
+	for _, i := range primary {
+		for _, o := range i.Items() {
+			if !pause.IsPaused(o) {
+				continue
+			}
+			namespaces = append(namespaces, o.GetNamespace())
+			if undecodable, ok := o.(*informer.UndecodableError); ok {
+				kind = cmp.Or(kind, undecodable.Kind)
+			} else {
+				kind = kindOf(o)
+			}
+		}
+	}
+	for namespace, count := range countValues(namespaces, maxNamespaces) {
+		labels := prometheus.Labels{"controller": controller, "kind": kind, "object_namespace": namespace}
+		samples <- gauge("steadwatch_objects_paused", "Objects whose reconciles are paused. Only the leader reports them.",
+			labels, float64(count))
+	}
 }
 
 // kindOf falls back to the name of the Go type, because a typed object often has an empty TypeMeta.

@@ -1,0 +1,123 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/pause"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+)
+
+const pausedSeries = `steadwatch_objects_paused{controller="webapp",kind="WebApp",object_namespace="prod"}`
+
+func pausedWebApp(reason string) *v1alpha1.WebApp {
+	app := webApp("prod", "web")
+	app.Annotations = map[string]string{pause.Annotation: reason}
+	return app
+}
+
+func TestWhichObjectsArePaused(t *testing.T) {
+	deleted := pausedWebApp("incident")
+	deleted.DeletionTimestamp = new(metav1.Now())
+	undecodable := func(reason string) metav1.Object {
+		app := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"drainTimeout": "1"}}}
+		app.SetGroupVersionKind(webApp("", "").GroupVersionKind())
+		app.SetNamespace("prod")
+		app.SetName("web")
+		app.SetAnnotations(map[string]string{pause.Annotation: reason})
+		return app
+	}
+	for name, test := range map[string]struct {
+		before, after metav1.Object
+		wantPaused    bool
+	}{
+		"a reason":                  {pausedWebApp(""), pausedWebApp("incident"), true},
+		"an empty value":            {pausedWebApp("incident"), pausedWebApp(""), false},
+		"false":                     {pausedWebApp("incident"), pausedWebApp("false"), false},
+		"no annotation":             {pausedWebApp("incident"), webApp("prod", "web"), false},
+		"being deleted":             {pausedWebApp("incident"), deleted, false},
+		"paused while undecodable":  {pausedWebApp(""), undecodable("incident"), true},
+		"resumed while undecodable": {pausedWebApp("incident"), undecodable(""), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				server := newAPIServer()
+				server.put(t, "webapps", test.before)
+				r := newReplica(t, server)
+				var calls atomic.Int32
+				// This controller has no event handler, so only the Manager can enqueue the object.
+				setup := func(scope *shared.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc) {
+					return shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{}), counting(&calls)
+				}
+				r.mustAdd("webapp", controller.Options{}, setup)
+				r.start()
+
+				server.put(t, "webapps", test.after)
+
+				wantCalls, wantGauge := int32(1), ""
+				if test.wantPaused {
+					wantCalls, wantGauge = 0, "1"
+				}
+				if got := calls.Load(); got != wantCalls {
+					t.Errorf("got %d reconciles, want %d", got, wantCalls)
+				}
+				r.checkMetrics("after the change", map[string]string{pausedSeries: wantGauge})
+			})
+		})
+	}
+}
+
+func TestPausedObjectIsNeitherFailingNorNotReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const (
+			failing  = `steadwatch_failing_objects{controller="webapp"}`
+			notReady = `steadwatch_objects_not_ready{controller="webapp",kind="WebApp",object_namespace="prod",reason="Rollout"}`
+		)
+		server := newAPIServer()
+		app := webApp("prod", "web")
+		setReady(app, metav1.ConditionFalse, 1)
+		server.put(t, "webapps", app)
+		leader := newReplica(t, server)
+		leader.addController("webapp", controller.Options{}, func(context.Context, cache.ObjectName) (controller.Result, error) {
+			return controller.Result{}, errors.New("failed")
+		})
+		leader.start()
+		standby := startReplica(t, server)
+		advance(time.Minute)
+		leader.checkMetrics("before the pause", map[string]string{failing: "1", notReady: "1", pausedSeries: ""})
+
+		app.Annotations = map[string]string{pause.Annotation: "incident\x1b[2J"}
+		server.put(t, "webapps", app)
+
+		leader.checkMetrics("during the pause", map[string]string{failing: "0", notReady: "", pausedSeries: "1"})
+		standby.checkMetrics("of the standby", map[string]string{pausedSeries: ""})
+		leader.checkBody(debugAddress, "/debug/explain?kind=webapp&key=prod/web", `with the reason: incident\x1b[2J`, true)
+	})
+}
+
+func TestPauseIsNoPartOfTheTimeToConverge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		r := startReplica(t, server)
+		server.put(t, "webapps", pausedWebApp("incident"))
+		advance(time.Hour)
+
+		app := webApp("prod", "web")
+		server.put(t, "webapps", app)
+		setReady(app, metav1.ConditionTrue, 1)
+		server.put(t, "webapps", app)
+
+		r.checkBody(metricsAddress, "/metrics", `steadwatch_convergence_seconds_count{controller="webapp"} 1`, false)
+	})
+}
