@@ -40,17 +40,22 @@ func TestDiffsMatchTheAdoptingOperators(t *testing.T) {
 	}
 }
 
-func TestFairQueueOfTheGuideIsTheTestedOne(t *testing.T) {
-	source := read(t, "../hack/controller-runtime/adopt/queue_test.go")
-	_, section, _ := strings.Cut(read(t, "adopt.md"), "\n### The fair queue under controller-runtime\n")
-	section, _, _ = strings.Cut(section, "\n#")
-	blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(section, -1)
-	if len(blocks) == 0 {
-		t.Error("got no block of Go about the fair queue, want at least one")
-	}
-	for _, block := range blocks {
-		if !strings.Contains(source, block[1]) {
-			t.Errorf("queue_test.go does not have these lines; copy them again:%s", block[1])
+func TestSectionsOfTheGuideForAdoptersQuoteTheirTests(t *testing.T) {
+	for heading, file := range map[string]string{
+		"The fair queue under controller-runtime": "queue_test.go",
+		"Read your own writes":                    "writes_test.go",
+	} {
+		source := read(t, "../hack/controller-runtime/adopt/"+file)
+		_, section, _ := strings.Cut(read(t, "adopt.md"), "\n### "+heading+"\n")
+		section, _, _ = strings.Cut(section, "\n#")
+		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(section, -1)
+		if len(blocks) == 0 {
+			t.Errorf("got no block of Go under %q, want at least one", heading)
+		}
+		for _, block := range blocks {
+			if !strings.Contains(source, block[1]) {
+				t.Errorf("%s does not have these lines; copy them again:%s", file, block[1])
+			}
 		}
 	}
 }
