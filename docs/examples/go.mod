@@ -3,6 +3,7 @@ module example.com/platform
 go 1.26.0
 
 require (
+	github.com/google/go-cmp v0.7.0
 	github.com/prometheus/client_golang v1.24.0
 	github.com/steadwatch/steadwatch v0.0.0
 	k8s.io/api v0.37.4
