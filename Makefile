@@ -43,6 +43,10 @@ test-long: ## the tests that take minutes: sweeps, faults, failovers, a soak, sh
 	@$(CONTROLPLANE) build etcd kube-apiserver kube-controller-manager kube-scheduler kwok kubectl >/dev/null
 	hack/test.sh -race -tags long -timeout 90m -run '^($(LONG_TESTS))$$' $(ARGS)
 
+.PHONY: test-next-client-go
+test-next-client-go: ## the library's tests with client-go 0.38, in a temporary copy; downloads Go 1.27
+	hack/test-next-client-go.sh $(ARGS)
+
 .PHONY: compare
 compare: build ## benchmarks beside client-go and controller-runtime; ARGS=-h lists the flags
 	cd hack/controller-runtime && go build -o ../../bin/ ./compare/...

@@ -50,19 +50,15 @@ jobs:
     - run: make demo ARGS=-once
     - run: env -u CI make test
 
-  # An early warning of what the next client-go breaks, so it may fail. It tests packages that an existing operator
-  # adopts. They do not import pkg/generated, whose apply configurations would have to be generated again.
+  # The library supports two versions of client-go, and go.mod has the older one.
   next-client-go:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    continue-on-error: true
+    timeout-minutes: 60
     steps:
     - uses: actions/checkout@v5
       with:
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
-        go-version: "1.27"
-    - run: go get k8s.io/api@v0.38 k8s.io/apimachinery@v0.38 k8s.io/client-go@v0.38
-    - run: go mod tidy
-    - run: hack/goenv.sh go test -vet=off -short ./pkg/informer/... ./pkg/controller ./pkg/controller/child ./pkg/canary
+        go-version: "1.26"
+    - run: make test-next-client-go

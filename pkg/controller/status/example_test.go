@@ -10,13 +10,12 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
-	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/fake"
 )
 
 // The last step of a Reconcile.
 func Example() {
 	app := &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web", Generation: 1}}
-	client := fake.NewSimpleClientset(app).PlatformV1alpha1().WebApps("prod")
+	client := &fakeClient{} // in a controller, a generated client such as clientset.PlatformV1alpha1().WebApps("prod")
 	events := record.NewFakeRecorder(1)
 
 	changed := app.DeepCopy()

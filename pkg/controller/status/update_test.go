@@ -3,21 +3,17 @@ package status_test
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
-	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/fake"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -31,24 +27,6 @@ func newApp(conditions []metav1.Condition) *v1alpha1.WebApp {
 		ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web", Generation: 3, ResourceVersion: "7"},
 		Status:     v1alpha1.WebAppStatus{Conditions: conditions},
 	}
-}
-
-// newClient returns a client that records its requests and responds to each with err.
-func newClient(err error) *fake.Clientset {
-	client := fake.NewSimpleClientset()
-	client.PrependReactor("*", "*", func(clienttesting.Action) (bool, runtime.Object, error) {
-		return true, &v1alpha1.WebApp{}, err
-	})
-	return client
-}
-
-// requests returns a line for each request, such as "update webapps/status".
-func requests(client *fake.Clientset) []string {
-	var lines []string
-	for _, action := range client.Actions() {
-		lines = append(lines, fmt.Sprintf("%s %s/%s", action.GetVerb(), action.GetResource().Resource, action.GetSubresource()))
-	}
-	return lines
 }
 
 // recorded returns the Events so far, such as "Warning Paused resume it".
@@ -117,10 +95,10 @@ func TestUpdateWritesChangesAndRecordsTransitionsOfReady(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			client, events := newClient(test.response), record.NewFakeRecorder(10)
+			client, events := &fakeClient{err: test.response}, record.NewFakeRecorder(10)
 			cached, changed := newApp(test.before), newApp(test.after)
 
-			err := status.Update(t.Context(), client.PlatformV1alpha1().WebApps("prod"), events, cached, changed)
+			err := status.Update(t.Context(), client, events, cached, changed)
 
 			if !errors.Is(err, test.response) {
 				t.Errorf("got error %v, want %v", err, test.response)
@@ -130,14 +108,13 @@ func TestUpdateWritesChangesAndRecordsTransitionsOfReady(t *testing.T) {
 			}
 			var wantRequests []string
 			if test.wantWrite {
-				wantRequests = []string{"update webapps/status"}
+				wantRequests = []string{"update status"}
 			}
-			if diff := cmp.Diff(wantRequests, requests(client)); diff != "" {
+			if diff := cmp.Diff(wantRequests, client.requests); diff != "" {
 				t.Fatalf("requests (-want +got):\n%s", diff)
 			}
 			if test.wantWrite {
-				written := client.Actions()[0].(clienttesting.UpdateAction).GetObject()
-				if diff := cmp.Diff(newApp(test.after), written); diff != "" {
+				if diff := cmp.Diff(newApp(test.after), client.updated); diff != "" {
 					t.Errorf("written object (-want +got):\n%s", diff)
 				}
 			}
@@ -163,20 +140,20 @@ const undecodableMessage = `/spec/drainTimeout is "1": missing unit. Until that 
 // reportedPatch calls ReportUndecodable, and returns the merge patch that it sends.
 func reportedPatch(t *testing.T, o *informer.UndecodableError) *v1alpha1.WebApp {
 	t.Helper()
-	client := newClient(nil)
-	err := status.ReportUndecodable(t.Context(), webApps, client.PlatformV1alpha1().WebApps("prod"), &record.FakeRecorder{}, o)
+	client := &fakeClient{}
+	err := status.ReportUndecodable(t.Context(), webApps, client, &record.FakeRecorder{}, o)
 	if !errors.Is(err, o) {
 		t.Fatalf("got error %v, want the object itself", err)
 	}
-	if diff := cmp.Diff([]string{"patch webapps/status"}, requests(client)); diff != "" {
+	if diff := cmp.Diff([]string{"patch status"}, client.requests); diff != "" {
 		t.Fatalf("requests (-want +got):\n%s", diff)
 	}
-	action := client.Actions()[0].(clienttesting.PatchAction)
-	if action.GetName() != o.Name || action.GetPatchType() != types.MergePatchType {
-		t.Fatalf("got a patch of %q with type %s, want a merge patch of %q", action.GetName(), action.GetPatchType(), o.Name)
+	sent := client.patched
+	if sent.name != o.Name || sent.patchType != types.MergePatchType {
+		t.Fatalf("got a patch of %q with type %s, want a merge patch of %q", sent.name, sent.patchType, o.Name)
 	}
 	patch := &v1alpha1.WebApp{}
-	if err := json.Unmarshal(action.GetPatch(), patch); err != nil {
+	if err := json.Unmarshal(sent.data, patch); err != nil {
 		t.Fatal(err)
 	}
 	return patch
@@ -218,7 +195,7 @@ func TestReportUndecodableRecordsOneEventForEachSuccessfulPatch(t *testing.T) {
 	reported := newUndecodable(reportedPatch(t, fresh).Status.Conditions)
 	edited := newUndecodable(reported.Conditions)
 	edited.Generation++
-	patch := []string{"patch webapps/status"}
+	patch := []string{"patch status"}
 	warning := []string{"Warning Undecodable " + undecodableMessage}
 
 	for name, test := range map[string]struct {
@@ -245,14 +222,14 @@ func TestReportUndecodableRecordsOneEventForEachSuccessfulPatch(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			client, events := newClient(test.response), record.NewFakeRecorder(10)
+			client, events := &fakeClient{err: test.response}, record.NewFakeRecorder(10)
 
-			err := status.ReportUndecodable(t.Context(), webApps, client.PlatformV1alpha1().WebApps("prod"), events, test.cached)
+			err := status.ReportUndecodable(t.Context(), webApps, client, events, test.cached)
 
 			if !errors.Is(err, test.wantErr) {
 				t.Errorf("got error %v, want %v", err, test.wantErr)
 			}
-			if diff := cmp.Diff(test.wantRequests, requests(client)); diff != "" {
+			if diff := cmp.Diff(test.wantRequests, client.requests); diff != "" {
 				t.Errorf("requests (-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(test.wantEvents, recorded(events)); diff != "" {

@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# Runs the library's tests with the next version of client-go, on a real API server. That needs another go.mod and a newer
+# Go, so it works in a temporary copy of the working tree. Arguments are flags for go test.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+version=v0.38.0
+toolchain=go1.27.3
+
+# The control plane is cached outside the tree, and is built as for the other tests.
+hack/goenv.sh go run ./cmd/controlplane build-for-tests
+
+copy=$(mktemp -d)
+trap 'rm -rf "$copy"' EXIT
+git ls-files -z --cached --others --exclude-standard | tar --null --files-from=- --ignore-failed-read -c | tar -x -C "$copy"
+cd "$copy"
+export GOTOOLCHAIN=$toolchain
+go get "k8s.io/api@$version" "k8s.io/apimachinery@$version" "k8s.io/client-go@$version"
+go mod tidy
+
+# The library is all of these but the two controllers. They import pkg/generated, which compiles with only one version of client-go.
+mapfile -t packages < <(go list ./pkg/informer/... ./pkg/controller/... ./pkg/canary/... | grep -vE '/(webapp|applicationroute)$')
+hack/goenv.sh go test -count=1 -vet=off -timeout 30m -p 4 -parallel 8 "${packages[@]}" "$@"
