@@ -78,7 +78,7 @@ func (s *Set[T]) takeOwnership(entries []metav1.ManagedFieldsEntry, fields *fiel
 	return entries
 }
 
-// locate returns the location of a whole child.
+// locate returns the root location of a child, which combines the live object, the configuration and the owners of the fields.
 func (s *Set[T]) locate(live T, patch *unstructured.Unstructured) location {
 	theirs := fieldpath.NewSet()
 	for _, entry := range live.GetManagedFields() {

@@ -17,11 +17,12 @@ func (c *managed) isPaused(key cache.ObjectName) bool {
 		if i.Namespace() != corev1.NamespaceAll && i.Namespace() != key.Namespace {
 			continue
 		}
-		// After any other error, the cached object is still the best that is known. The controller's lister reports that error.
 		item, found, err := i.GetIndexer().GetByKey(key.String())
 		if undecodable, ok := errors.AsType[*informer.UndecodableError](err); ok {
-			return pause.IsPaused(undecodable) // it has the current metadata, whereas item is the last good version
+			// The error has the current metadata. item is only the last version that could be decoded.
+			return pause.IsPaused(undecodable)
 		}
+		// Any other error is left to the reconcile, which gets the same error from its lister.
 		return found && pause.IsPaused(item.(metav1.Object))
 	}
 	return false

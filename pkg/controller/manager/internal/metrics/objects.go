@@ -49,13 +49,13 @@ func notReadyReasons(primary []*informer.Informer) (kind string, reasons map[str
 				continue
 			}
 			namespace := o.GetNamespace()
-			if undecodable, ok := o.(*informer.UndecodableError); ok {
-				kind = cmp.Or(kind, undecodable.Kind) // that is empty in protobuf, so prefer the kind of a decoded object
+			if _, isUndecodable := o.(*informer.UndecodableError); isUndecodable {
+				kind = kindOf(o, kind)
 				reasons[namespace] = append(reasons[namespace], "Undecodable")
 				continue
 			}
 			if ready := meta.FindStatusCondition(status.Conditions(o), "Ready"); ready != nil && ready.Status != metav1.ConditionTrue {
-				kind = kindOf(o)
+				kind = kindOf(o, kind)
 				reasons[namespace] = append(reasons[namespace], status.Sanitize(ready.Reason))
 			}
 		}
@@ -73,11 +73,7 @@ func CollectPaused(samples chan<- prometheus.Metric, controller string, primary 
 				continue
 			}
 			namespaces = append(namespaces, o.GetNamespace())
-			if undecodable, ok := o.(*informer.UndecodableError); ok {
-				kind = cmp.Or(kind, undecodable.Kind)
-			} else {
-				kind = kindOf(o)
-			}
+			kind = kindOf(o, kind)
 		}
 	}
 	for namespace, count := range countValues(namespaces, maxNamespaces) {
@@ -87,8 +83,13 @@ func CollectPaused(samples chan<- prometheus.Metric, controller string, primary 
 	}
 }
 
-// kindOf falls back to the name of the Go type, because a typed object often has an empty TypeMeta.
-func kindOf(o informer.Object) string {
+// kindOf returns the kind of o. known is the kind of an earlier object of the same resource, or "". For an undecodable
+// object, kindOf prefers known, because protobuf does not carry the kind. For a decoded object, it falls back to the name of
+// the Go type, because a typed object often has an empty TypeMeta.
+func kindOf(o informer.Object, known string) string {
+	if undecodable, ok := o.(*informer.UndecodableError); ok {
+		return cmp.Or(known, undecodable.Kind)
+	}
 	return cmp.Or(o.GetObjectKind().GroupVersionKind().Kind, reflect.TypeOf(o).Elem().Name())
 }
 
