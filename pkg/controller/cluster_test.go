@@ -20,6 +20,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 // requestTime is how long a write to a cluster takes.
@@ -165,7 +167,7 @@ func (c *cluster) remove(ctx context.Context, name string) {
 // send passes a request through RecordWrites. serve runs halfway through requestTime and returns
 // the response, so the watch may deliver the change before the response arrives.
 func send(ctx context.Context, method, name, body string, serve func() any) {
-	server := roundTripperFunc(func(*http.Request) (*http.Response, error) {
+	server := roundtrip.Func(func(*http.Request) (*http.Response, error) {
 		time.Sleep(requestTime / 2)
 		result, err := json.Marshal(serve())
 		time.Sleep(requestTime / 2)
@@ -187,7 +189,3 @@ func (c *cluster) ensure(ctx context.Context, name, field string, value any) {
 		c.write(ctx, name, field, value)
 	}
 }
-
-type roundTripperFunc func(*http.Request) (*http.Response, error)
-
-func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

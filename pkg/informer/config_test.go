@@ -14,11 +14,9 @@ import (
 	"k8s.io/client-go/rest"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/client-go/util/flowcontrol"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
-
-type roundTripperFunc func(*http.Request) (*http.Response, error)
-
-func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // wantListAndWatch checks that an informer with this config syncs, and receives an event.
 func wantListAndWatch(t *testing.T, server *fakeServer, config *rest.Config) {
@@ -108,7 +106,7 @@ func TestConfigCredentialsAreSent(t *testing.T) {
 		InteractiveMode: clientcmdapi.NeverExecInteractiveMode,
 	}
 	addHeader := func(next http.RoundTripper) http.RoundTripper {
-		return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+		return roundtrip.Func(func(r *http.Request) (*http.Response, error) {
 			r = r.Clone(r.Context())
 			r.Header.Set("Authorization", "Bearer secret")
 			return next.RoundTrip(r)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 // switchTo is the reconcile of an owner that wants one Secret, under a name that it can change.
@@ -57,7 +58,7 @@ func (f *fixture) expectOnlyLiving(want string) {
 }
 
 func silenceWatches(next http.RoundTripper) http.RoundTripper {
-	return roundTripper(func(r *http.Request) (*http.Response, error) {
+	return roundtrip.Func(func(r *http.Request) (*http.Response, error) {
 		if r.URL.Query().Has("watch") {
 			<-r.Context().Done()
 		}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 // recordedConn records that it was closed.
@@ -24,7 +26,7 @@ func (c *recordedConn) Close() error {
 }
 
 // over returns a transport that tells the trace of each request that it uses the connection, as http.Transport does.
-func over(connection net.Conn, next roundTripperFunc) roundTripperFunc {
+func over(connection net.Conn, next roundtrip.Func) roundtrip.Func {
 	return func(r *http.Request) (*http.Response, error) {
 		if trace := httptrace.ContextClientTrace(r.Context()); trace != nil && trace.GotConn != nil {
 			trace.GotConn(httptrace.GotConnInfo{Conn: connection})
@@ -44,7 +46,7 @@ func (b hangingBody) Read([]byte) (int, error) {
 func (hangingBody) Close() error { return nil }
 
 func TestOnlyAFailureOfTheServerClosesTheConnectionOfALeaseRequest(t *testing.T) {
-	status := func(code int32) roundTripperFunc {
+	status := func(code int32) roundtrip.Func {
 		return func(*http.Request) (*http.Response, error) { return failure(code, "") }
 	}
 	noResponse := func(r *http.Request) (*http.Response, error) {
@@ -56,7 +58,7 @@ func TestOnlyAFailureOfTheServerClosesTheConnectionOfALeaseRequest(t *testing.T)
 	}
 	tests := []struct {
 		name        string
-		server      roundTripperFunc
+		server      roundtrip.Func
 		cancelAfter time.Duration
 		wantClosed  bool
 	}{

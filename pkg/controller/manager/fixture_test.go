@@ -227,7 +227,3 @@ func (r *replica) checkMetrics(when string, want map[string]string) {
 		r.t.Errorf("%s: metrics (-want +got):\n%s", when, diff)
 	}
 }
-
-type roundTripperFunc func(*http.Request) (*http.Response, error)
-
-func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 // Every program in these tests is a script that ends with the name of its source.
@@ -61,7 +63,7 @@ func (m machine) sources(t *testing.T) sources {
 	writeScript(t, tools, "go", "#!/bin/sh\n"+fakeGo)
 	t.Setenv("PATH", tools+":/usr/bin:/bin")
 	pinned := pinnedRelease(t.TempDir())
-	pinned.client = &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+	pinned.client = &http.Client{Transport: roundtrip.Func(func(r *http.Request) (*http.Response, error) {
 		const program = scriptStart + "downloaded"
 		response := httptest.NewRecorder()
 		switch {

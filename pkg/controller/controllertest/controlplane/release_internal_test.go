@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 func TestDownload(t *testing.T) {
@@ -25,7 +27,7 @@ func TestDownload(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				server := roundTripper(func(r *http.Request) (*http.Response, error) {
+				server := roundtrip.Func(func(r *http.Request) (*http.Response, error) {
 					response := httptest.NewRecorder()
 					switch {
 					case test.checksum == "":
@@ -63,10 +65,6 @@ func TestPublishedPrograms(t *testing.T) {
 		}
 	}
 }
-
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 func TestWithoutBinaries(t *testing.T) {
 	t.Setenv("KUBEBUILDER_ASSETS", "")

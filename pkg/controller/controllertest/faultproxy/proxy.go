@@ -32,6 +32,7 @@ import (
 	"k8s.io/client-go/util/cert"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 // Proxy is a running proxy.
@@ -207,7 +208,7 @@ var errReset = errors.New("reset")
 func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	forward := httputil.ReverseProxy{
 		Rewrite:   func(out *httputil.ProxyRequest) { out.SetURL(connectionOf(r).backend.url) },
-		Transport: roundTripper(p.roundTrip),
+		Transport: roundtrip.Func(p.roundTrip),
 		ErrorLog:  discard,
 		ModifyResponse: func(response *http.Response) error {
 			if response.StatusCode == http.StatusSwitchingProtocols { // The server will not report its end.
@@ -224,10 +225,6 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	forward.ServeHTTP(w, r)
 }
-
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // roundTrip answers a request as the rules say.
 func (p *Proxy) roundTrip(r *http.Request) (*http.Response, error) {

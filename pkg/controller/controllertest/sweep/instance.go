@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 // instance is a Controller from its start to its crash. It has a proxy of its own, so no goroutine
@@ -24,10 +25,6 @@ type instance struct {
 // interceptor responds to a request of an instance. It may change the request and pass it on to next.
 type interceptor func(i *instance, r *http.Request, next http.RoundTripper) (*http.Response, error)
 
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
 // startInstance runs a controller in the background. Whenever the controller returns by itself,
 // startInstance calls onExit and starts the controller again.
 func startInstance(ctx context.Context, server *rest.Config, controller Controller, intercept interceptor,
@@ -36,7 +33,7 @@ func startInstance(ctx context.Context, server *rest.Config, controller Controll
 	i.ctx, i.crash = context.WithCancel(ctx)
 	server = rest.CopyConfig(server)
 	server.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return roundTripper(func(r *http.Request) (*http.Response, error) {
+		return roundtrip.Func(func(r *http.Request) (*http.Response, error) {
 			r = r.Clone(r.Context())
 			r.Header.Set("Authorization", "Bearer "+server.BearerToken) // instead of the token in a Program's kubeconfig
 			return intercept(i, r, next)
