@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,6 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/watch"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
 )
 
 // apiServer is an in-memory API server behind an http.RoundTripper, so that it works in a synctest bubble. It serves
@@ -113,16 +114,15 @@ func (s *apiServer) list(resource string) []*unstructured.Unstructured {
 	return s.selected(request{objectKey: objectKey{resource: resource}, selector: labels.Everything()})
 }
 
-var resourcePath = regexp.MustCompile(`^/(?:api|apis/[^/]+)/[^/]+(?:/namespaces/([^/]+))?/([^/]+)/?([^/]*)$`)
-
 func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
-	query, parts := r.URL.Query(), resourcePath.FindStringSubmatch(r.URL.Path)
+	query := r.URL.Query()
+	path, isResource := apipath.Parse(r.URL.Path)
 	selector, err := labels.Parse(query.Get("labelSelector"))
-	if err != nil || parts == nil {
+	if err != nil || !isResource || path.Subresource != "" {
 		return failure(http.StatusBadRequest, metav1.StatusReasonBadRequest)
 	}
 	parsed := request{
-		objectKey: objectKey{namespace: parts[1], resource: parts[2], name: parts[3]},
+		objectKey: objectKey{namespace: path.Namespace, resource: path.Resource.Resource, name: path.Name},
 		method:    r.Method,
 		isWatch:   query.Has("watch"),
 		selector:  selector,
@@ -148,7 +148,7 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		return s.write(parsed, r.Body)
 	case parsed.isWatch:
 		return s.watch(r.Context(), parsed, query)
-	case parts[3] == "":
+	case path.Name == "":
 		metadata := metav1.ListMeta{ResourceVersion: strconv.Itoa(len(s.history))}
 		return respond(http.StatusOK, map[string]any{"metadata": metadata, "items": s.selected(parsed)})
 	case s.objects[parsed.objectKey] == nil:

@@ -7,18 +7,17 @@ import (
 	"fmt"
 	"net/http/httptrace"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
 )
 
 // NewInformerFunc returns a function for controller-runtime's cache.Options.NewInformer. o applies to every kind,
@@ -42,9 +41,6 @@ func NewInformerFunc(config *rest.Config, o informer.Options) func(cache.ListerW
 	}
 }
 
-// listPath captures the group, version, namespace and resource.
-var listPath = regexp.MustCompile(`/(?:api|apis/([^/]+))/([^/]+)(?:/namespaces/([^/]+))?/([^/]+)$`)
-
 // informerLike returns an Informer for the objects that lw lists. Only the URL of its request reveals which those are.
 func informerLike(lw cache.ListerWatcher, config *rest.Config, example runtime.Object, o informer.Options) (*informer.Informer, error) {
 	object, ok := example.(informer.Object)
@@ -57,13 +53,13 @@ func informerLike(lw cache.ListerWatcher, config *rest.Config, example runtime.O
 	}
 	path, rawQuery, _ := strings.Cut(address, "?")
 	query, err := url.ParseQuery(rawQuery)
-	match := listPath.FindStringSubmatch(path)
+	list, isList := apipath.ParseSuffix(path, func(p apipath.Path) bool { return p.Name == "" })
 	isSameCluster := strings.Contains(path, strings.TrimSuffix(config.Host, "/")+"/")
-	if err != nil || match == nil || !isSameCluster {
+	if err != nil || !isList || !isSameCluster {
 		return nil, fmt.Errorf("%s is not the URL of a list at %s", path, config.Host)
 	}
-	o.Namespace, o.LabelSelector, o.FieldSelector = match[3], query.Get("labelSelector"), query.Get("fieldSelector")
-	return informer.NewFor(config, object, schema.GroupVersionResource{Group: match[1], Version: match[2], Resource: match[4]}, o)
+	o.Namespace, o.LabelSelector, o.FieldSelector = list.Namespace, query.Get("labelSelector"), query.Get("fieldSelector")
+	return informer.NewFor(config, object, list.Resource, o)
 }
 
 // listURLOf starts a list, cancels it before it is sent, and takes the URL from the error.

@@ -5,14 +5,14 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
 )
 
 // target identifies the object, the collection or the subresource that a request addresses.
@@ -21,20 +21,11 @@ type target struct {
 	subresource string
 }
 
-var resourcePath = regexp.MustCompile(`^/(?:api|apis/([^/]+))/([^/]+)(?:/namespaces/([^/]+))?/([^/]+)(?:/([^/]+))?(?:/([^/]+))?/?$`)
-
 // targetOf parses the path of a request. It returns false if the request does not address a
 // resource, as a request for discovery does not.
 func targetOf(r *http.Request) (target, bool) {
-	m := resourcePath.FindStringSubmatch(r.URL.Path)
-	if m == nil {
-		return target{}, false
-	}
-	t := target{objectKey{schema.GroupVersionResource{Group: m[1], Version: m[2], Resource: m[4]}, m[3], m[5]}, m[6]}
-	if t.resource.Group == "" && (m[4] == "status" || m[4] == "finalize") {
-		t = target{objectKey{resource: namespaces, name: m[3]}, m[4]}
-	}
-	return t, true
+	p, ok := apipath.Parse(strings.TrimSuffix(r.URL.Path, "/"))
+	return target{objectKey{p.Resource, p.Namespace, p.Name}, p.Subresource}, ok
 }
 
 // resourceName returns the resource in the form deployments.apps.

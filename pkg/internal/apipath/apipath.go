@@ -1,0 +1,81 @@
+// Package apipath parses the paths of requests to the Kubernetes API.
+package apipath
+
+import (
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+// Path identifies the collection, the object or the subresource that a request addresses.
+type Path struct {
+	Resource schema.GroupVersionResource
+	// Namespace is empty for a cluster-scoped resource, and for a request across all namespaces.
+	// A Namespace object is itself cluster-scoped, so its name is in Name.
+	Namespace string
+	// Name is empty for a collection.
+	Name string
+	// Subresource is empty unless the path addresses one, such as "status".
+	Subresource string
+}
+
+// Parse parses a path in one of these forms:
+//
+//	/api/VERSION[/namespaces/NAMESPACE]/RESOURCE[/NAME[/SUBRESOURCE]]
+//	/apis/GROUP/VERSION[/namespaces/NAMESPACE]/RESOURCE[/NAME[/SUBRESOURCE]]
+//
+// It returns false for any other path, such as a path for discovery or a path with a trailing slash.
+func Parse(path string) (Path, bool) {
+	path, isAbsolute := strings.CutPrefix(path, "/")
+	segments := strings.Split(path, "/")
+	if !isAbsolute || slices.Contains(segments, "") {
+		return Path{}, false
+	}
+
+	var p Path
+	switch {
+	case segments[0] == "api" && len(segments) > 2:
+		p.Resource.Version, segments = segments[1], segments[2:]
+	case segments[0] == "apis" && len(segments) > 3:
+		p.Resource.Group, p.Resource.Version, segments = segments[1], segments[2], segments[3:]
+	default:
+		return Path{}, false
+	}
+	if len(segments) > 2 && segments[0] == "namespaces" {
+		// The path of a Namespace's subresource has the same form as the path of a collection in
+		// that namespace. Only the names of the two subresources tell them apart.
+		isNamespaceSubresource := p.Resource.Group == "" && (segments[2] == "status" || segments[2] == "finalize")
+		if !isNamespaceSubresource {
+			p.Namespace, segments = segments[1], segments[2:]
+		}
+	}
+	switch len(segments) {
+	case 1:
+		p.Resource.Resource = segments[0]
+	case 2:
+		p.Resource.Resource, p.Name = segments[0], segments[1]
+	case 3:
+		p.Resource.Resource, p.Name, p.Subresource = segments[0], segments[1], segments[2]
+	default:
+		return Path{}, false
+	}
+	return p, true
+}
+
+// ParseSuffix is like Parse, but allows any prefix, because the URL of a cluster may have a path of
+// its own, such as /k8s/clusters/c-1. That prefix may itself look like the start of an API path.
+// ParseSuffix therefore returns the longest suffix that can be parsed and that accept returns true
+// for.
+func ParseSuffix(path string, accept func(Path) bool) (Path, bool) {
+	for {
+		start := strings.Index(path, "/api")
+		if start < 0 {
+			return Path{}, false
+		}
+		if p, ok := Parse(path[start:]); ok && accept(p) {
+			return p, true
+		}
+		path = path[start+1:]
+	}
+}
