@@ -14,10 +14,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
-	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/client-go/util/cert"
 	"k8s.io/client-go/util/keyutil"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/kubeconfig"
 )
 
 // makeCredentials chooses the API server's address, and writes its certificate,
@@ -121,16 +121,7 @@ func (c *ControlPlane) KubeconfigFile() string { return c.file("kubeconfig") }
 // WriteKubeconfig writes the server and the credentials of a configuration to a
 // file, for a program that wants one.
 func (c *ControlPlane) WriteKubeconfig(file string, config *rest.Config) error {
-	const name = "steadwatch"
-	kubeconfig := clientcmdapi.NewConfig()
-	kubeconfig.CurrentContext = name
-	kubeconfig.Contexts[name] = &clientcmdapi.Context{Cluster: name, AuthInfo: name}
-	kubeconfig.Clusters[name] = &clientcmdapi.Cluster{
-		Server:                   config.Host,
-		CertificateAuthorityData: config.CAData,
-	}
-	kubeconfig.AuthInfos[name] = &clientcmdapi.AuthInfo{Token: config.BearerToken}
-	return clientcmd.WriteToFile(*kubeconfig, file)
+	return kubeconfig.Write(file, config, "steadwatch", "")
 }
 
 // APIServerPID is the process ID of kube-apiserver. It changes with Restore, and must not be called during one.

@@ -3,10 +3,7 @@ package controlplane
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +20,8 @@ import (
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/restmapper"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/yamlstream"
 )
 
 // ApplyFile calls Apply for a file, or for the files *.yaml, *.yml and *.json in a directory, in
@@ -83,18 +82,9 @@ func (c *ControlPlane) Apply(ctx context.Context, documents []byte) error {
 		client: client,
 		mapper: restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(discoveryClient)),
 	}
-	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(documents), 4096)
-	for {
-		var document json.RawMessage
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
+	for document, err := range yamlstream.Documents(yaml.NewYAMLOrJSONDecoder(bytes.NewReader(documents), 4096)) {
 		if err != nil {
 			return fmt.Errorf("apply: %w", err)
-		}
-		if len(document) == 0 || string(document) == "null" {
-			continue // only comments
 		}
 		object := &unstructured.Unstructured{}
 		if err := object.UnmarshalJSON(document); err != nil {
@@ -104,6 +94,7 @@ func (c *ControlPlane) Apply(ctx context.Context, documents []byte) error {
 			return fmt.Errorf("apply %s %s: %w", object.GetKind(), object.GetName(), err)
 		}
 	}
+	return nil
 }
 
 type applier struct {

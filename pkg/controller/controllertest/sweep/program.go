@@ -12,10 +12,9 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
-	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/kubeconfig"
 )
 
 // Program is a controller that runs as a process. So that it cannot find the user's cluster, its
@@ -41,20 +40,20 @@ func (p Program) Run(ctx context.Context, config *rest.Config) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	home, kubeconfig := filepath.Join(dir, "home"), filepath.Join(dir, "kubeconfig")
-	if err := errors.Join(os.Mkdir(home, 0o700), writeKubeconfig(kubeconfig, config, Namespace(ctx))); err != nil {
+	home, kubeconfigFile := filepath.Join(dir, "home"), filepath.Join(dir, "kubeconfig")
+	if err := errors.Join(os.Mkdir(home, 0o700), writeKubeconfig(kubeconfigFile, config, Namespace(ctx))); err != nil {
 		return err
 	}
 
 	expand := func(text string) string {
-		return kubeconfigVariable.ReplaceAllLiteralString(Expand(ctx, text), kubeconfig)
+		return kubeconfigVariable.ReplaceAllLiteralString(Expand(ctx, text), kubeconfigFile)
 	}
 	var command []string
 	for _, word := range p.Command {
 		command = append(command, expand(word))
 	}
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Dir, cmd.Env = p.Dir, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "KUBECONFIG=" + kubeconfig}
+	cmd.Dir, cmd.Env = p.Dir, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "KUBECONFIG=" + kubeconfigFile}
 	for name, value := range p.Env {
 		cmd.Env = append(cmd.Env, name+"="+expand(value))
 	}
@@ -71,11 +70,7 @@ func (p Program) Run(ctx context.Context, config *rest.Config) error {
 }
 
 func writeKubeconfig(file string, config *rest.Config, namespace string) error {
-	const name = "sweep"
-	return clientcmd.WriteToFile(clientcmdapi.Config{
-		CurrentContext: name,
-		Contexts:       map[string]*clientcmdapi.Context{name: {Cluster: name, AuthInfo: name, Namespace: namespace}},
-		Clusters:       map[string]*clientcmdapi.Cluster{name: {Server: config.Host, CertificateAuthorityData: config.CAData}},
-		AuthInfos:      map[string]*clientcmdapi.AuthInfo{name: {Token: "unused"}}, // without credentials, kubectl asks for some
-	}, file)
+	config = rest.CopyConfig(config)
+	config.BearerToken = "unused" // Without credentials, kubectl prompts for them.
+	return kubeconfig.Write(file, config, "sweep", namespace)
 }

@@ -1,40 +1,31 @@
 package sweep
 
 import (
-	"context"
 	"io"
 	"log"
-	"sync"
 	"sync/atomic"
-	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/progress"
 )
 
-// progress says what the sweep is doing.
-type progress struct {
+// progressLog logs each phase of the sweep, and at regular intervals how many runs are left.
+type progressLog struct {
 	out  *log.Logger
-	left atomic.Int64 // runs of the current phase
+	left atomic.Int64 // The number of runs that the current phase has not finished.
 	stop func()
 }
 
-func startProgress(out io.Writer) *progress {
-	p := &progress{out: log.New(out, "", 0)}
-	ctx, cancel := context.WithCancel(context.Background())
-	var repeating sync.WaitGroup
-	repeating.Go(func() {
-		for sleep(ctx, 15*time.Second) == nil {
-			if left := p.left.Load(); left > 0 {
-				p.out.Printf("  runs left: %d", left)
-			}
+func startProgress(out io.Writer) *progressLog {
+	p := &progressLog{out: log.New(out, "", 0)}
+	p.stop = progress.Start(func() {
+		if left := p.left.Load(); left > 0 {
+			p.out.Printf("  runs left: %d", left)
 		}
 	})
-	p.stop = func() {
-		cancel()
-		repeating.Wait()
-	}
 	return p
 }
 
-func (p *progress) begin(phase string, runs int) {
+func (p *progressLog) begin(phase string, runs int) {
 	p.left.Store(int64(runs))
 	p.out.Print(phase)
 }

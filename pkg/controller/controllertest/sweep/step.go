@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -14,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/yamlstream"
 )
 
 // parsedStep is a Step with the variables of one run filled in.
@@ -57,16 +58,9 @@ func (s Step) parse(expand func(string) string) (step parsedStep, err error) {
 }
 
 func parseObjects(text string) (objects Objects, _ error) {
-	decoder := yaml.NewYAMLToJSONDecoder(strings.NewReader(text))
-	for {
-		var document json.RawMessage
-		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
-			return objects, nil
-		} else if err != nil {
+	for document, err := range yamlstream.Documents(yaml.NewYAMLToJSONDecoder(strings.NewReader(text))) {
+		if err != nil {
 			return nil, err
-		}
-		if len(document) == 0 || string(document) == "null" {
-			continue // only comments
 		}
 		o := &unstructured.Unstructured{}
 		if err := utiljson.Unmarshal(document, &o.Object); err != nil || o.GetAPIVersion() == "" || o.GetKind() == "" {
@@ -74,6 +68,7 @@ func parseObjects(text string) (objects Objects, _ error) {
 		}
 		objects = append(objects, o)
 	}
+	return objects, nil
 }
 
 // matchesName reports whether an object has the name that a pattern asks for, if it asks for one.

@@ -111,7 +111,7 @@ type sweep struct {
 	isOnlyUpgrade bool
 
 	ignore   compare.IgnoreList
-	progress *progress
+	progress *progressLog
 
 	mu      sync.Mutex
 	results sweepResults

@@ -1,0 +1,19 @@
+// Package kubeconfig writes kubeconfig files for the programs that tests start.
+package kubeconfig
+
+import (
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+)
+
+// Write writes a kubeconfig file with the server, the CA and the bearer token of config. The file's
+// only context, cluster and user are all called name. The context's namespace may be empty.
+func Write(file string, config *rest.Config, name, namespace string) error {
+	return clientcmd.WriteToFile(clientcmdapi.Config{
+		CurrentContext: name,
+		Contexts:       map[string]*clientcmdapi.Context{name: {Cluster: name, AuthInfo: name, Namespace: namespace}},
+		Clusters:       map[string]*clientcmdapi.Cluster{name: {Server: config.Host, CertificateAuthorityData: config.CAData}},
+		AuthInfos:      map[string]*clientcmdapi.AuthInfo{name: {Token: config.BearerToken}},
+	}, file)
+}
