@@ -138,11 +138,17 @@ func runningContainers(spec v1alpha1.WebAppSpec) []corev1.Container {
 	}
 	containers := slices.Clone(spec.Template.Spec.Containers)
 	for _, c := range spec.Template.Spec.InitContainers {
-		if ptr.Deref(c.RestartPolicy, "") == corev1.ContainerRestartPolicyAlways {
+		if isSidecar(c.RestartPolicy) {
 			containers = append(containers, c)
 		}
 	}
 	return containers
+}
+
+// isSidecar reports whether an init container with this restart policy is a sidecar, which runs for
+// as long as the pod does.
+func isSidecar(policy *corev1.ContainerRestartPolicy) bool {
+	return ptr.Deref(policy, "") == corev1.ContainerRestartPolicyAlways
 }
 
 func hasReadinessProbe(spec v1alpha1.WebAppSpec) bool {

@@ -120,7 +120,7 @@ func targetContainer(pod *corev1ac.PodSpecApplyConfiguration, port v1alpha1.Serv
 		}
 	}
 	for n, c := range pod.InitContainers {
-		if ptr.Deref(c.RestartPolicy, "") == corev1.ContainerRestartPolicyAlways && slices.ContainsFunc(c.Ports, isTarget) {
+		if isSidecar(c.RestartPolicy) && slices.ContainsFunc(c.Ports, isTarget) {
 			return &pod.InitContainers[n]
 		}
 	}
