@@ -67,7 +67,8 @@ func TestAnnotationPausesAControllerThatKnowsNothingOfIt(t *testing.T) {
 }
 
 func TestForegroundDeletionRecreatesNoChild(t *testing.T) {
-	c := install(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	// The garbage collector takes up to 30 seconds to discover a CRD that is applied after its start.
+	c := install(t, controlplane.ForTest(t, controlplane.Config{Full: true, CRDs: []string{"manifests/crd"}}))
 	p := c.start()
 	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: web, replicas: 1}")
 	c.waitFor(fooPath+"shop", `"availableReplicas":1`)

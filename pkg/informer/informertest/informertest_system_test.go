@@ -2,6 +2,7 @@ package informertest
 
 import (
 	"fmt"
+	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -17,9 +18,14 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
+// plane is shared by the tests in this file, which all use different names for their CRDs.
+var plane controlplane.Shared
+
+func TestMain(m *testing.M) { os.Exit(plane.Main(m)) }
+
 // Each mismatch is one field in the CRD Planted, and one in the CRD Fixed, which follows the advice.
 func TestAPIServerAgrees(t *testing.T) {
-	control := controlplane.ForTest(t, controlplane.Config{})
+	control := plane.ForTest(t)
 	fieldOf := func(name string) string { return "case_" + strings.ReplaceAll(name, " ", "_") }
 	findings, planted, fixed := map[string]finding{}, map[string]any{}, map[string]any{}
 	for name, test := range mismatches {
@@ -77,7 +83,7 @@ func TestAPIServerAgrees(t *testing.T) {
 }
 
 func TestSuggestedRulesAreWithinTheCostLimit(t *testing.T) {
-	control := controlplane.ForTest(t, controlplane.Config{})
+	control := plane.ForTest(t)
 	const (
 		intOrStrings = `{` + generatedIntOrString + `}`
 		times        = `{type: string, format: date-time}`
@@ -113,7 +119,7 @@ func TestSuggestedRulesAreWithinTheCostLimit(t *testing.T) {
 
 // In both CRDs a rule refuses the undecodable object. Only the valid one tells whether that is for its timeout.
 func TestComparisonTellsAProtectedFieldFromAnIncompleteObject(t *testing.T) {
-	control := controlplane.ForTest(t, controlplane.Config{})
+	control := plane.ForTest(t)
 	client := kubernetes.NewForConfigOrDie(control.Config()).CoreV1().RESTClient()
 	for kind, test := range map[string]struct {
 		rule          string

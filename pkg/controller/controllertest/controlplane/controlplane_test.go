@@ -89,10 +89,10 @@ func write(t *testing.T, objects typedcorev1.ConfigMapInterface, name string) {
 	})
 }
 
+// TestRestore restarts the shared control plane, so it must not run in parallel with other tests.
 func TestRestore(t *testing.T) {
-	t.Parallel()
-	cp := controlplane.ForTest(t, controlplane.Config{})
-	objects := configMaps(cp.Config(), "default")
+	cp := plane.ForTest(t)
+	objects := configMaps(cp.Config(), cp.Namespace(t))
 	write(t, objects, "kept")
 	snapshot, err := cp.Snapshot(t.Context())
 	must(t, err)

@@ -99,11 +99,13 @@ func TestUpgradeBugAndTwin(t *testing.T) {
 	}
 
 	t.Run("bug", func(t *testing.T) {
+		t.Parallel()
 		report, err := upgrade(t, true)
 		expect(t, report, err, "1 of 1 runs have findings", "Secret/password .data.password: has changed\n", "step 3: patch Widget/a",
 			`Deployment/web .spec.template.metadata.annotations.mark: has changed from "v1" to "v2", which rolls out the pods`)
 	})
 	t.Run("twin", func(t *testing.T) {
+		t.Parallel()
 		report, err := upgrade(t, false)
 		expect(t, report, err, "0 of 1 runs have findings",
 			"which are not findings:\n  Secret/password .metadata.labels.version: has changed",
