@@ -46,7 +46,7 @@ func (p Program) Run(ctx context.Context, config *rest.Config) error {
 	}
 
 	expand := func(text string) string {
-		return kubeconfigVariable.ReplaceAllLiteralString(Expand(ctx, text), kubeconfigFile)
+		return kubeconfigVariable.ReplaceAllLiteralString(runOf(ctx).expand(text), kubeconfigFile)
 	}
 	var command []string
 	for _, word := range p.Command {

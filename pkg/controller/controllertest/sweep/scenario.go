@@ -94,10 +94,6 @@ type Controller func(ctx context.Context, config *rest.Config) error
 // Namespace returns the namespace of a run, given the context of its Controller or Actor.
 func Namespace(ctx context.Context) string { return runOf(ctx).scope.namespace }
 
-// Expand replaces $NAMESPACE, $PORT1, $PORT2 and so on with their values in a run, given the context
-// of its Controller or Actor. The values are the same as in the run's steps and Programs.
-func Expand(ctx context.Context, text string) string { return runOf(ctx).expand(text) }
-
 // Step is one action of a user. It has exactly one of Apply, Patch and Delete.
 //
 // Each string is YAML, with "---" between objects. $NAMESPACE stands for the namespace of the run,
