@@ -7,7 +7,6 @@ import (
 
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
-	"k8s.io/klog/v2"
 )
 
 // A contender runs a queue with some workers until the test ends, and returns the function that adds a key.
@@ -18,14 +17,7 @@ type addFunc func(cache.ObjectName, Priority)
 // withRun is a Queue with its defaults.
 func withRun(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
 	q := NewQueue("", Options{Workers: workers})
-	silent := klog.NewContext(t.Context(), klog.Logger{}) // Run logs each failure
-	var running sync.WaitGroup
-	running.Go(func() {
-		if err := q.Run(silent, reconcile); err != nil {
-			t.Errorf("Run returned %v, want nil", err)
-		}
-	})
-	t.Cleanup(running.Wait)
+	run(t, q, reconcile)
 	return q.AddWithPriority
 }
 

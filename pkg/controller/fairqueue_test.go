@@ -424,6 +424,9 @@ func TestRecoveryIsAsFastAsWithAFIFO(t *testing.T) {
 
 // 100 keys are requeued until there have been 3,000 reconciles.
 func TestThroughputIsThatOfAFIFO(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates 36 runs of 3,000 reconciles")
+	}
 	tests := map[string]object{
 		"failing":           {takes: 10 * time.Second, err: errDown},
 		"slow and periodic": {takes: 10 * time.Second, period: time.Second},

@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
+	"k8s.io/klog/v2"
 )
 
 var seed = flag.Uint64("seed", 0, "the seed of the first random workload")
@@ -51,10 +52,13 @@ func getAll(q workqueue.TypedInterface[cache.ObjectName]) (keys []cache.ObjectNa
 
 // run runs q until the test ends, and then waits for Run to return. The clock of a synctest bubble stops with its
 // test, so a reconcile that still waited for its deadline would never end.
+//
+// run discards the log, because the simulations of hot loops would write tens of thousands of lines.
 func run(t *testing.T, q *Queue, reconcile ReconcileFunc) {
+	silent := klog.NewContext(t.Context(), klog.Logger{})
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := q.Run(t.Context(), reconcile); err != nil {
+		if err := q.Run(silent, reconcile); err != nil {
 			t.Errorf("Run returned %v, want nil", err)
 		}
 	})

@@ -253,6 +253,9 @@ func tenTimesASecond(edit func(n int)) {
 }
 
 func TestBusyKeyIsNeitherSlowedNorReported(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates 27 workloads of up to 8,000 edits")
+	}
 	editSpec := func(c *cluster) { tenTimesASecond(func(n int) { c.set("app", "spec", n) }) }
 	for name, test := range map[string]struct {
 		users     func(*cluster)

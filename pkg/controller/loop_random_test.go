@@ -24,12 +24,22 @@ import (
 // detection and once without. Both runs have to end in the same state, and a minute after the last
 // disturbance no key may be failing.
 func TestHealthyControllersConvergeAsWithoutDetection(t *testing.T) {
-	first, seeds := uint64(1), uint64(40)
-	switch {
-	case *seed != 0:
+	testHealthyControllersConverge(t, fewSeeds())
+}
+
+// fewSeeds returns how many seeds a slow simulation runs by default. The tests in long_test.go run
+// all seeds.
+func fewSeeds() uint64 {
+	if testing.Short() {
+		return 1
+	}
+	return 3
+}
+
+func testHealthyControllersConverge(t *testing.T, seeds uint64) {
+	first := uint64(1)
+	if *seed != 0 {
 		first, seeds = *seed, 1
-	case testing.Short():
-		seeds = 5
 	}
 	runsWithSuspicion := 0
 	for seed := first; seed < first+seeds; seed++ {
@@ -176,9 +186,11 @@ func disturb(c *cluster, names []string, slowdown *atomic.Int64, random *rand.Ra
 
 // Loops, fights, errors and requeues start and stop at random, among edits of every field. client-go's workqueue gets the same events.
 // Each key that it has handed out after an event must also be reconciled by ours, within one backoff.
-func TestNoEventIsLost(t *testing.T) {
+func TestNoEventIsLost(t *testing.T) { testNoEventIsLost(t, fewSeeds()) }
+
+func testNoEventIsLost(t *testing.T, seeds uint64) {
 	first := cmp.Or(*seed, rand.Uint64())
-	for seed := first; seed-first < 20; seed++ {
+	for seed := first; seed-first < seeds; seed++ {
 		t.Run(fmt.Sprint("-seed=", seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { runRandomLoops(t, seed) }) })
 	}
 }

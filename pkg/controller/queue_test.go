@@ -133,8 +133,10 @@ func TestQueueDurationCountsFromTheLastPriority(t *testing.T) {
 
 // With one priority and one namespace, every call has the same effect as on client-go's queue. Otherwise only the order
 // may differ.
-func TestRandomCallsHaveTheSameEffectAsInClientGo(t *testing.T) {
-	for n := range uint64(200) {
+func TestRandomCallsHaveTheSameEffectAsInClientGo(t *testing.T) { testRandomCalls(t, 20) }
+
+func testRandomCalls(t *testing.T, seeds uint64) {
+	for n := range seeds {
 		synctest.Test(t, func(t *testing.T) {
 			random, isFIFO := rand.New(rand.NewPCG(*seed+n, 0)), n%2 == 0
 			ours, peer := newQueue(t, Options{}), workqueue.NewTypedDelayingQueue[cache.ObjectName]()

@@ -191,10 +191,13 @@ func randomWorkload(seed uint64) workload {
 // Fairness has a price: healthy keys in one of n busy namespaces get 1/n of the time, where a FIFO serves them by their
 // number. So single workloads are slower than with client-go, and the bounds are on the distribution.
 func TestRandomWorkloads(t *testing.T) {
-	count := uint64(300)
 	if testing.Short() {
-		count = 30
+		t.Skip("simulates 30 workloads of up to 1,800 keys")
 	}
+	testRandomWorkloads(t, 30)
+}
+
+func testRandomWorkloads(t *testing.T, count uint64) {
 	var restartRatios, editRatios []float64
 	for n := range count {
 		w := randomWorkload(*seed + n)

@@ -1,0 +1,18 @@
+//go:build long
+
+package controller
+
+import "testing"
+
+// Each test in this file runs a test of random input with all of its seeds. The test of the same
+// name without the suffix runs only a few seeds.
+
+func TestRandomWorkloadsAllSeeds(t *testing.T) { testRandomWorkloads(t, 300) }
+
+func TestRandomCallsHaveTheSameEffectAsInClientGoAllSeeds(t *testing.T) { testRandomCalls(t, 200) }
+
+func TestHealthyControllersConvergeAsWithoutDetectionAllSeeds(t *testing.T) {
+	testHealthyControllersConverge(t, 40)
+}
+
+func TestNoEventIsLostAllSeeds(t *testing.T) { testNoEventIsLost(t, 20) }

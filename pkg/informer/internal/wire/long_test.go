@@ -1,0 +1,8 @@
+//go:build long
+
+package wire
+
+import "testing"
+
+// TestUnmarshalAgreesWithClientGo decodes one round of random objects, and this test decodes five.
+func TestUnmarshalAgreesWithClientGoAllSeeds(t *testing.T) { testUnmarshalAgreesWithClientGo(t, 5) }
