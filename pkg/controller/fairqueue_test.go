@@ -521,6 +521,9 @@ func TestStreamOfNewNamespacesStarvesNothing(t *testing.T) {
 
 // The queue is never empty meanwhile.
 func TestNamespacesThatComeAndGoLeaveNoMemoryBehind(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates 210,000 namespaces")
+	}
 	q, namespaces := newQueue(t, Options{}), 0
 	heapAfter := func(more int) int64 {
 		for range more {
