@@ -16,15 +16,45 @@
 //
 // # Reading order
 //
-//	manager.go         New puts the parts together
-//	run.go             the life of the process: start, lead, drain, stop
-//	controller.go      Add, and what a controller consists of
-//	registry.go        the controllers and clusters, by name
-//	workers.go         the life of one controller: when its reconciles start, and when they are canceled
-//	pause.go           which objects are not reconciled, because of an annotation
-//	queue.go           the rate limiter, the number of workers and the shares that each controller gets
-//	internal/election  the Lease and the fence
-//	internal/metrics   the metrics, and how to add one
+// A Manager only connects four parts: the stages of the process, the controllers, the clusters and
+// the HTTP servers. Each part owns its state, and no part refers to the Manager. Each file uses
+// only the files above it. The first files hold the settings:
+//
+//	options.go        declares the Options and their defaults
+//	flags.go          binds the Options to flags
+//	shard.go          derives the label selector and the Lease name of a shard
+//	queue.go          chooses the rate limiter, the workers and the shares of each controller
+//	validate.go       validates the Options
+//	config.go         loads the kubeconfig
+//
+// The parts are built from these files:
+//
+//	connection.go     closes the connection of a failed request for a Lease
+//	lease.go          creates the leader election (see internal/election) and the canary
+//	events.go         sends Events while Run runs
+//	wait.go           waits for channels and conditions
+//	registry.go       gives each name to one controller or cluster at a time
+//
+// These files hold the parts:
+//
+//	stages.go         stages tracks whether the process has started, leads or is stopping
+//	controller.go     holds the scope, the queue and the informers of one controller
+//	othershards.go    watches the objects that belong to other shards
+//	pause.go          finds the objects that an annotation has paused
+//	workers.go        starts and cancels the reconciles of one controller
+//	controllerset.go  controllerSet adds, runs and removes the controllers
+//	cluster.go        holds the factory and the connections of one cluster
+//	clusterset.go     clusterSet starts, activates and stops the informers of all clusters
+//	probes.go         serves the checks at /healthz and /readyz
+//	servers.go        serverSet runs the HTTP servers
+//
+// The last files connect the parts:
+//
+//	metrics.go        collects the metrics of the parts; internal/metrics says how to add a metric
+//	manager.go        declares the Manager, whose methods delegate to the parts
+//	checks.go         lists the built-in liveness and readiness checks; add a new check here
+//	run.go            Run starts the parts, leads, and shuts the parts down
+//	new.go            New creates the parts
 //
 // # Limits
 //

@@ -148,7 +148,7 @@ func TestWorkerChecksTheLeaseBeforeEachReconcile(t *testing.T) {
 		r.addController("webapp", controller.Options{}, counting(&calls))
 		r.start()
 
-		_, err := r.reconcile(t.Context(), r.controllers.list()[0], cache.NewObjectName("prod", "web"))
+		_, err := r.controllers.runner().reconcile(t.Context(), r.controllers.registry.list()[0], cache.NewObjectName("prod", "web"))
 
 		checkError(t, "a reconcile without the Lease", err, "leader election lost")
 		if got := calls.Load(); got != 0 {

@@ -12,12 +12,6 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// NewRecorder returns a recorder of Events about the types of a scheme, such as that of a generated clientset. It drops those
-// from before and after Run, and as in client-go those about an object whose kind is unknown: see [informer.Type].
-func (m *Manager) NewRecorder(scheme *runtime.Scheme) record.EventRecorder {
-	return recorder{sender: &m.events, scheme: scheme, source: corev1.EventSource{Component: m.options.Name}}
-}
-
 // eventSender holds client-go's broadcaster while Run runs. That starts a goroutine and takes its logger when it is created, so
 // it cannot exist yet when recorders are handed out.
 type eventSender struct {

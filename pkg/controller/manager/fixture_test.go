@@ -159,7 +159,7 @@ func (r *replica) result() error {
 func (r *replica) checkReconciled(when string, want ...string) {
 	r.t.Helper()
 	var got []string
-	for _, outcome := range r.controllers.list()[0].queue.Recent() {
+	for _, outcome := range r.controllers.registry.list()[0].queue.Recent() {
 		if outcome.Result == controller.ResultSuccess {
 			got = append(got, outcome.Key.String())
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // isPaused reports whether key names a primary object that is paused.
-func (c *managed) isPaused(key cache.ObjectName) bool {
+func (c *managedController) isPaused(key cache.ObjectName) bool {
 	for _, i := range c.primary {
 		if i.Namespace() != corev1.NamespaceAll && i.Namespace() != key.Namespace {
 			continue
@@ -30,7 +30,7 @@ func (c *managed) isPaused(key cache.ObjectName) bool {
 
 // pauseHandler enqueues a primary object when its pause begins or ends, because the controller's own event handlers may ignore
 // annotations. The beginning matters too: the reconcile that is then skipped ends the failures and the backoff of the key.
-func (c *managed) pauseHandler() cache.ResourceEventHandler {
+func (c *managedController) pauseHandler() cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{UpdateFunc: func(before, after any) {
 		if o := after.(metav1.Object); pause.IsPaused(o) != pause.IsPaused(before.(metav1.Object)) {
 			c.queue.Add(cache.MetaObjectToName(o))

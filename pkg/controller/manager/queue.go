@@ -2,8 +2,6 @@ package manager
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 
 	"k8s.io/client-go/tools/cache"
 
@@ -24,26 +22,4 @@ func (o *Options) QueueOptions(own controller.Options) controller.Options {
 		controller.Low:    cmp.Or(own.Shares[controller.Low], o.LowShare),
 	}
 	return own
-}
-
-func (o *Options) validateQueue() error {
-	switch {
-	case o.Workers <= 0:
-		return errors.New("--workers: want more than 0")
-	case o.ReconcileTimeout <= 0:
-		return errors.New("--reconcile-timeout: want more than 0")
-	case o.RetryBaseDelay <= 0:
-		return errors.New("--retry-base-delay: want more than 0")
-	case o.RetryMaxDelay <= 0:
-		return errors.New("--retry-max-delay: want more than 0")
-	case o.RetryBaseDelay > o.RetryMaxDelay:
-		return fmt.Errorf("--retry-base-delay=%s: want at most --retry-max-delay, which is %s", o.RetryBaseDelay, o.RetryMaxDelay)
-	case o.HighShare <= 0:
-		return errors.New("--queue-share-high: want more than 0")
-	case o.NormalShare <= 0:
-		return errors.New("--queue-share-normal: want more than 0")
-	case o.LowShare <= 0:
-		return errors.New("--queue-share-low: want more than 0")
-	}
-	return nil
 }

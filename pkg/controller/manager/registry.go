@@ -7,7 +7,9 @@ import (
 	"sync"
 )
 
-// lifetime is that of a controller or a cluster. It is running, then stopping, and then stopped.
+var errStopped = errors.New("the manager has stopped")
+
+// lifetime tracks whether a controller or a cluster is running, stopping or stopped.
 type lifetime struct {
 	name    string
 	ctx     context.Context // canceled when it is to stop

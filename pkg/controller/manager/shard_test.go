@@ -20,7 +20,8 @@ func TestShardDecidesTheSelectorAndTheLease(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			r := newReplica(t, newAPIServer(), "--shard="+test.shard)
 			o, requested := r.options, informer.Options{LabelSelector: test.selector, Sharded: true}
-			options := shared.Namespaced[*v1alpha1.WebApp](r.factory.NewScope(t.Context()), webApps, requested).Informers()[0].ListOptions()
+			scope := r.clusters.ownFactory.NewScope(t.Context())
+			options := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, requested).Informers()[0].ListOptions()
 			if options.LabelSelector != test.wantSelector {
 				t.Errorf("got the selector %q, want %q", options.LabelSelector, test.wantSelector)
 			}

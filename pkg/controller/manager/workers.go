@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
@@ -13,35 +12,41 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// cancelGracePeriod is the last part of Options.ShutdownTimeout, in which canceled reconciles have to return.
-const cancelGracePeriod = 5 * time.Second
+// runner runs the workers of controllers. It decides when their reconciles start, and when the
+// reconciles are canceled.
+type runner struct {
+	stages          *stages
+	election        *election.Election
+	shutdownTimeout time.Duration
+}
 
-// runController waits until the controller can start, starts reconciles until it is to stop, and waits for them.
-func (m *Manager) runController(c *managed) {
-	ctx, cancel := withCancelAfter(c.ctx, m.stopping)
+// run waits until the controller can start, starts reconciles until the controller or the process
+// is stopping, and then waits for the running reconciles.
+func (r runner) run(c *managedController) {
+	ctx, cancel := withCancelAfter(c.ctx, r.stages.stopping)
 	defer cancel()
 
 	// A standby gets this far, which makes it ready.
-	if !waitFor(ctx, m.started) || !poll(ctx, func() bool { return c.syncError() == nil }) {
+	if !waitFor(ctx, r.stages.started) || !poll(ctx, func() bool { return c.syncError() == nil }) {
 		return
 	}
 	c.hasSynced.Store(true)
 
-	if !waitFor(ctx, m.leading) || !poll(ctx, c.canStart) {
+	if !waitFor(ctx, r.stages.leading) || !poll(ctx, c.canStart) {
 		return
 	}
-	m.logger.Info("Caches have synced, starting workers", "controller", c.name)
-	if err := m.runWorkers(klog.NewContext(ctx, m.logger), c); err != nil {
-		m.fail(err)
+	r.stages.logger.Info("Caches have synced, starting workers", "controller", c.name)
+	if err := r.runWorkers(klog.NewContext(ctx, r.stages.logger), c); err != nil {
+		r.stages.fail(err)
 	}
 }
 
 // runWorkers starts reconciles until ctx is canceled, and waits for them. They are canceled only if the Lease is lost, or if they
 // are still running shortly before the shutdown timeout.
-func (m *Manager) runWorkers(ctx context.Context, c *managed) error {
-	aborted, abort := context.WithCancel(m.aborted)
+func (r runner) runWorkers(ctx context.Context, c *managedController) error {
+	aborted, abort := context.WithCancel(r.stages.aborted)
 	defer abort()
-	timeToFinish := m.options.ShutdownTimeout - min(cancelGracePeriod, m.options.ShutdownTimeout/2)
+	timeToFinish := r.shutdownTimeout - min(cancelGracePeriod, r.shutdownTimeout/2)
 	context.AfterFunc(ctx, func() {
 		select {
 		case <-aborted.Done():
@@ -53,14 +58,14 @@ func (m *Manager) runWorkers(ctx context.Context, c *managed) error {
 	return c.queue.Run(ctx, func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 		ctx, cancel := withCancelAfter(ctx, aborted)
 		defer cancel()
-		return m.reconcile(ctx, c, key)
+		return r.reconcile(ctx, c, key)
 	})
 }
 
 // reconcile calls the controller's own function, if this process is the leader, the caches for the key can be used, and the
 // object is not paused.
-func (m *Manager) reconcile(ctx context.Context, c *managed, key cache.ObjectName) (controller.Result, error) {
-	if !m.election.IsLeader() { // after the process was suspended, a worker may wake up before lead does
+func (r runner) reconcile(ctx context.Context, c *managedController, key cache.ObjectName) (controller.Result, error) {
+	if !r.election.IsLeader() { // after the process was suspended, a worker may wake up before Run does
 		return controller.Result{}, election.ErrLeaseLost
 	}
 	if err := informer.SyncError(key.Namespace, c.required...); err != nil {
@@ -69,20 +74,5 @@ func (m *Manager) reconcile(ctx context.Context, c *managed, key cache.ObjectNam
 	if c.isPaused(key) {
 		return controller.Result{Reason: "paused"}, nil
 	}
-	return c.reconcile(ctx, key)
+	return c.reconcileFunc(ctx, key)
 }
-
-// syncError is nil once the caches of any one namespace have synced. A namespace that was deleted, or that lacks a
-// RoleBinding, must neither hold up the others nor block a rollout of this process.
-func (c *managed) syncError() error {
-	for _, i := range c.required {
-		if i.Namespace() != corev1.NamespaceAll && informer.SyncError(i.Namespace(), c.required...) == nil {
-			return nil
-		}
-	}
-	return informer.SyncError(corev1.NamespaceAll, c.required...)
-}
-
-// canStart reports whether a leader can start the workers. It asks syncError again, because the caches of a former standby have
-// to be confirmed first, and it waits until the event handlers have enqueued the initial list.
-func (c *managed) canStart() bool { return c.syncError() == nil && c.scope.HandlersHaveSynced() }

@@ -7,26 +7,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// stage is a context that is canceled when a stage of Run begins, so that other contexts can end with it.
-type stage struct {
-	context.Context
-	begin context.CancelFunc
-}
-
-func newStage() stage {
-	ctx, cancel := context.WithCancel(context.Background())
-	return stage{ctx, cancel}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
-
 // waitFor returns true once a channel is closed, or false if ctx is canceled first.
 func waitFor(ctx context.Context, closed <-chan struct{}) bool {
 	select {

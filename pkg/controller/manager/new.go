@@ -1,0 +1,74 @@
+package manager
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/explain"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/metrics"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+)
+
+// New returns a Manager. It sends no request and starts nothing, and fails only if the options or
+// the kubeconfig are invalid.
+func New(options *Options) (*Manager, error) {
+	o := new(*options) // a copy, which the parts share and do not modify
+	o.setDefaults()
+	if err := o.Validate(); err != nil {
+		return nil, err
+	}
+	config, err := o.loadConfig()
+	if err != nil {
+		return nil, err
+	}
+	m := &Manager{options: o, stages: newStages(), events: &eventSender{}}
+
+	// Each client gets the wrappers that config has when the client is created. The election comes
+	// before the fence, because a standby has to write the Lease.
+	requests := metrics.NewRequests("")
+	config.Wrap(requests.Instrument)
+	if m.election, err = newElection(config, o); err != nil {
+		return nil, err
+	}
+	config.Wrap(controller.RecordWrites)
+	config.Wrap(m.election.Fence)
+	factory := newFactory(config, o, shared.FactoryOptions{Namespaces: o.Namespaces, Monitor: &informer.Monitor{}})
+	m.Config = factory.ClientConfig()
+	if !o.DisableCanary {
+		if m.canary, err = newCanary(config, o, factory); err != nil {
+			return nil, err
+		}
+	}
+	debug, err := explain.NewHandler(m.Config, m.election.Elector(), factory.Monitor())
+	if err != nil {
+		return nil, err
+	}
+
+	m.controllers = &controllerSet{options: o, stages: m.stages, election: m.election, factory: factory, debug: debug}
+	m.clusters = &clusterSet{
+		options:      o,
+		stages:       m.stages,
+		election:     m.election,
+		waitForUsers: m.controllers.waitForStoppingUsers,
+		ownFactory:   factory,
+		ownRequests:  requests,
+	}
+	metricsRegistry := prometheus.NewRegistry()
+	m.Metrics = registerMetrics(metricsRegistry, collector{
+		options:     o,
+		election:    m.election,
+		canary:      m.canary,
+		controllers: m.controllers,
+		clusters:    m.clusters,
+	})
+	m.servers = &serverSet{
+		options: o,
+		fail:    m.stages.fail,
+		probes:  probes{controllerChecks: m.controllers.readinessChecks},
+		metrics: metricsRegistry,
+		debug:   debug,
+	}
+	m.addBuiltInChecks()
+	return m, nil
+}

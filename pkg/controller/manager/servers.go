@@ -1,0 +1,64 @@
+package manager
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+)
+
+// serverSet holds what the HTTP servers of a Manager serve: the probes, the metrics and the debug
+// endpoints.
+type serverSet struct {
+	options *Options
+	fail    func(error) // called if an address is taken or a server stops serving
+
+	probes  probes
+	metrics prometheus.Gatherer
+	debug   http.Handler
+}
+
+func (s *serverSet) metricsHandler() http.Handler {
+	return promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{})
+}
+
+// start starts a server for each address that is set in the options. stop closes the servers and
+// waits for them.
+func (s *serverSet) start() (stop func()) {
+	metrics := http.NewServeMux()
+	metrics.Handle("/metrics", s.metricsHandler())
+	servers := slices.DeleteFunc([]*http.Server{
+		{Addr: s.options.HealthAddress, Handler: s.probes.handler()},
+		{Addr: s.options.MetricsAddress, Handler: metrics},
+		{Addr: s.options.DebugAddress, Handler: s.debug},
+	}, func(server *http.Server) bool { return server.Addr == "" })
+
+	var serving sync.WaitGroup
+	for _, server := range servers {
+		listener, err := net.Listen("tcp", server.Addr)
+		if err != nil {
+			s.fail(err)
+			continue
+		}
+		serving.Go(func() { s.serve(server, listener) })
+	}
+	return func() {
+		for _, server := range servers {
+			server.Close()
+		}
+		serving.Wait()
+	}
+}
+
+func (s *serverSet) serve(server *http.Server, listener net.Listener) {
+	server.ReadHeaderTimeout = 10 * time.Second
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		s.fail(fmt.Errorf("serve %s: %w", server.Addr, err))
+	}
+}
