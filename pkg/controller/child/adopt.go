@@ -18,7 +18,7 @@ func (s *Set[T]) checkControl(ctx context.Context, child T, owner metav1.Object)
 	case metav1.IsControlledBy(child, owner):
 		return nil
 	case owner.GetDeletionTimestamp() != nil:
-		return ErrOwnerDeleted
+		return errOwnerDeleted
 	case ref == nil && s.appliedForEarlierOwner(child, owner):
 		_, err := s.confirmOwner(ctx, owner) // the garbage collector would delete what an owner that is gone adopts
 		return err

@@ -1,7 +1,6 @@
 package child
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -75,44 +74,6 @@ func (s *Set[T]) otherManagers(child T, fields []fieldpath.Path) []string {
 		}
 	}
 	return managers
-}
-
-// hasPartOf reports whether fields has path, or something below it.
-func hasPartOf(fields *fieldpath.Set, path fieldpath.Path) bool {
-	if fields.Has(path) {
-		return true
-	}
-	for _, element := range path {
-		below, found := fields.Children.Get(element)
-		if !found {
-			return false
-		}
-		fields = below
-	}
-	return true
-}
-
-// revert overwrites the drift of a child, if it has any, unless all of it is in fights that are paused. It returns an
-// error for as long as a field is contested, whoever has it at the moment, so that the status of the owner is steady.
-func (s *Set[T]) revert(ctx context.Context, owner metav1.Object, desired *unstructured.Unstructured,
-	current T, drifts []drift) (none T, _ error) {
-	child, fights := current, s.loadFights(owner, desired, current)
-	fights.prolong(drifts)
-	if fights.isRevertDue(drifts) {
-		var err error
-		if child, err = s.overwrite(ctx, owner, desired, current); err != nil {
-			return none, err
-		}
-		if child.GetResourceVersion() != current.GetResourceVersion() { // a write that changes nothing reverts nothing
-			fights.countRevert(drifts)
-			s.recordRevert(owner, child, drifts)
-		}
-	}
-	s.storeFights(current, fights)
-	if field, manager, found := fights.contested(); found {
-		return none, s.contestedError(current, field, manager)
-	}
-	return child, nil
 }
 
 // recordRevert tells the owner's users by an Event whose change did not last.

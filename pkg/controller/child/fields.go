@@ -10,27 +10,7 @@ import (
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
-
-	"github.com/steadwatch/steadwatch/pkg/informer"
 )
-
-var (
-	hashPath       = pathOf("metadata", "annotations", hashAnnotation)
-	generationPath = pathOf("metadata", "annotations", generationAnnotation)
-	shardPath      = pathOf("metadata", "labels", informer.ShardLabel)
-
-	// untracked are the fields of a configuration that the API server leaves out of managedFields.
-	untracked = fieldpath.NewSet(pathOf("apiVersion"), pathOf("kind"), pathOf("status"),
-		pathOf("metadata", "name"), pathOf("metadata", "namespace"), pathOf("metadata", "generation"),
-		pathOf("metadata", "creationTimestamp"))
-)
-
-func pathOf(names ...string) (path fieldpath.Path) {
-	for _, name := range names {
-		path = append(path, fieldpath.PathElement{FieldName: &name})
-	}
-	return path
-}
 
 // missingFields returns, sorted, the fields of desired that are not in owned. A field manager loses a field whenever
 // another writer changes or removes it, so this detects drift without a schema and without comparing values.

@@ -7,13 +7,6 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// Most children of a kind have the same managedFields, so a few remembered entries serve nearly all of them. These two
-// limits bound the memory, whatever a tenant writes.
-const (
-	rememberedFieldSets = 32
-	maxRememberedBytes  = 8 << 10
-)
-
 // isOurs reports whether entry records what this Set has applied.
 func (s *Set[T]) isOurs(entry metav1.ManagedFieldsEntry) bool {
 	return entry.Manager == s.fieldManager && entry.Operation == metav1.ManagedFieldsOperationApply && entry.Subresource == ""

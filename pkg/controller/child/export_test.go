@@ -1,0 +1,4 @@
+package child
+
+// ErrOwnerDeleted lets the tests in package child_test recognize errOwnerDeleted.
+var ErrOwnerDeleted = errOwnerDeleted

@@ -1,0 +1,63 @@
+package child
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// setNamespace defaults the child's namespace, and rejects a child whose owner the garbage
+// collector would not find.
+func (s *Set[T]) setNamespace(child, owner metav1.Object) error {
+	_, clusterScoped := s.client(owner.GetNamespace()).(clusterScopedClient[T])
+	switch {
+	case clusterScoped && owner.GetNamespace() != "":
+		return controller.TerminalError(fmt.Errorf("%v are cluster-scoped, so a namespaced %s cannot own them: "+
+			"track them by a label, and delete them in a finalizer", s.cached, s.ownerKind.Kind))
+	case clusterScoped:
+		child.SetNamespace("") // templates often set one; the API server ignores it, but the cache would not
+	case child.GetNamespace() == "" && owner.GetNamespace() == "":
+		return controller.TerminalError(fmt.Errorf("metadata.namespace of a child is required, because its owner has none: "+
+			"set it, or use child.ClusterScoped if %v are cluster-scoped", s.cached))
+	case child.GetNamespace() == "":
+		child.SetNamespace(owner.GetNamespace())
+	case owner.GetNamespace() != "" && child.GetNamespace() != owner.GetNamespace():
+		return controller.TerminalError(fmt.Errorf("metadata.namespace of a child must be its owner's, %q: "+
+			"track objects in other namespaces by a label", owner.GetNamespace()))
+	}
+	return nil
+}
+
+// setOwner adds the controller owner reference and the owner's shard label.
+func (s *Set[T]) setOwner(child, owner metav1.Object) {
+	child.SetOwnerReferences(append(child.GetOwnerReferences(), *metav1.NewControllerRef(owner, s.ownerKind)))
+	if shard := shardOf(owner); shard != "" {
+		child.SetLabels(labels.Merge(child.GetLabels(), labels.Set{informer.ShardLabel: shard}))
+	}
+}
+
+// namesOtherVersion reports whether the controller reference of child has a different API version
+// than the Set's owners. Once the version in the reference is no longer served, the garbage
+// collector cannot look up the owner, and never deletes the child.
+func (s *Set[T]) namesOtherVersion(child T) bool {
+	ref := metav1.GetControllerOfNoCopy(child)
+	return ref != nil && ref.APIVersion != s.ownerKind.GroupVersion().String()
+}
+
+// updateOwnerVersion sets the API version in the reference to owner.
+func (s *Set[T]) updateOwnerVersion(ctx context.Context, owner metav1.Object, child T) error {
+	refs := slices.Clone(child.GetOwnerReferences())
+	for i := range refs {
+		if refs[i].UID == owner.GetUID() {
+			refs[i].APIVersion = s.ownerKind.GroupVersion().String()
+		}
+	}
+	_, err := s.patchMetadata(ctx, child, "ownerReferences", refs)
+	return err
+}
