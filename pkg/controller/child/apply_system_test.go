@@ -102,6 +102,7 @@ func content(o object) map[string]any {
 }
 
 func TestApplyRevertsDriftAndIsOtherwiseSilent(t *testing.T) {
+	t.Parallel()
 	if err := plane.ForTest(t).Apply(t.Context(), []byte(widgetCRD)); err != nil {
 		t.Fatal(err)
 	}
@@ -128,6 +129,7 @@ func TestApplyRevertsDriftAndIsOtherwiseSilent(t *testing.T) {
 		"longer free-form list":  {widgets, widgetWithList, setField("/spec/values/app/args", "[a, b]")},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f := newFixture(t, test.resource)
 			created := f.mustApply(test.manifest)
 			f.expectRequests("PATCH 201")
@@ -159,6 +161,7 @@ func TestApplyRevertsDriftAndIsOtherwiseSilent(t *testing.T) {
 }
 
 func TestOnlyReplacementsAreEvicted(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, deployments)
 	f.mustApply(deployment)
 	edited := f.edit(
@@ -191,6 +194,7 @@ func TestOnlyReplacementsAreEvicted(t *testing.T) {
 }
 
 func TestKeyRemovedFromStringDataLeavesTheSecret(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, secrets)
 	f.mustApply(`{apiVersion: v1, kind: Secret, stringData: {a: one, b: two}}`)
 	got := f.mustApply(`{apiVersion: v1, kind: Secret, stringData: {a: one}}`)
@@ -200,6 +204,7 @@ func TestKeyRemovedFromStringDataLeavesTheSecret(t *testing.T) {
 }
 
 func TestMutatingWebhookCausesNoWrites(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, configMaps)
 	installMutatingWebhook(f)
 	poll.Eventually(t, "the API server to call the webhook", func() error {
@@ -267,6 +272,7 @@ webhooks:
 }
 
 func TestForeignObjectIsNeverModified(t *testing.T) {
+	t.Parallel()
 	createForeign := func(f *fixture) {
 		foreign := &unstructured.Unstructured{Object: parse(f.t, configMap)}
 		if _, err := f.other.Create(f.t.Context(), foreign, metav1.CreateOptions{}); err != nil {
@@ -294,6 +300,7 @@ func TestForeignObjectIsNeverModified(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f := newFixture(t, configMaps)
 			prepare(f)
 			before := f.live()
@@ -310,6 +317,7 @@ func TestForeignObjectIsNeverModified(t *testing.T) {
 
 // The unit tests have the exact limit. On the real clock, the number of rounds depends on how long they take.
 func TestFightIsRateLimited(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, configMaps)
 	f.mustApply(configMap)
 	var err error
@@ -335,6 +343,7 @@ func TestFightIsRateLimited(t *testing.T) {
 
 // The cache stays empty, like that of the shard that an owner has just moved to.
 func TestChildFollowsItsOwnersShard(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, deployments)
 	f.set.Retain = [][]string{{"spec", "replicas"}}
 	created := f.mustApply(deployment)

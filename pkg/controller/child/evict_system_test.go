@@ -39,6 +39,7 @@ func (f *fixture) expectInjections() {
 }
 
 func TestEvictionKeepsWhatTheRejectionDoesNotName(t *testing.T) {
+	t.Parallel()
 	replacedPort := setField(container+"/ports/0/containerPort", "9090")
 	recreate := []string{"paused: true", "paused: true\n  strategy: {type: Recreate}"}
 	for name, test := range map[string]struct {
@@ -74,6 +75,7 @@ func TestEvictionKeepsWhatTheRejectionDoesNotName(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f := newFixture(t, deployments)
 			f.mustApply(deployment)
 			f.edit(append(test.replacements, injections...)...)
@@ -87,6 +89,7 @@ func TestEvictionKeepsWhatTheRejectionDoesNotName(t *testing.T) {
 }
 
 func TestRejectedApplyWritesNothing(t *testing.T) {
+	t.Parallel()
 	for name, edit := range map[string][]string{
 		"an immutable field":                       {"{a: b}", "{a: c}"},
 		"an invalid label":                         {"kind: Deployment", "kind: Deployment\nmetadata: {labels: {a: '-'}}"},
@@ -96,6 +99,7 @@ func TestRejectedApplyWritesNothing(t *testing.T) {
 			"containerPort: 80}", "containerPort: 80}, {containerPort: 81, hostPort: 81}"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			f := newFixture(t, deployments)
 			f.mustApply(deployment)
 			f.edit(injections...)
@@ -123,6 +127,7 @@ func TestRejectedApplyWritesNothing(t *testing.T) {
 }
 
 func TestEvictionKeepsAnImmutableFieldOfAnotherWriter(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, services)
 	f.mustApply(service)
 	f.edit(setField("/spec/type", "LoadBalancer"), setField("/spec/loadBalancerClass", "example.com/theirs"))

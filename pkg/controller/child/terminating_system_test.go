@@ -67,6 +67,7 @@ func silenceWatches(next http.RoundTripper) http.RoundTripper {
 }
 
 func TestOwnerWaitsForAChildThatAFinalizerHolds(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, secrets)
 	set := newSecretSet(f, nil)
 	f.mustSwitchTo(set, "one")
@@ -88,6 +89,7 @@ func TestOwnerWaitsForAChildThatAFinalizerHolds(t *testing.T) {
 }
 
 func TestChildIsCreatedAgainBeforeTheWatchShowsItsDeletion(t *testing.T) {
+	t.Parallel()
 	f := newFixture(t, secrets)
 	set := newSecretSet(f, silenceWatches)
 
