@@ -45,6 +45,9 @@ func idleApply(t testing.TB, name string, length int) func() {
 
 // Comparing an item with a path element allocates, so allocations stand in for time.
 func TestIdleApplyIsLinearInTheLengthOfAList(t *testing.T) {
+	if testing.Short() {
+		t.Skip("applies lists with thousands of items")
+	}
 	for name := range longLists {
 		t.Run(name, func(t *testing.T) {
 			short, long := testing.AllocsPerRun(1, idleApply(t, name, 500)), testing.AllocsPerRun(1, idleApply(t, name, 2000))

@@ -107,6 +107,9 @@ func TestPausedObjectIsNeitherFailingNorNotReady(t *testing.T) {
 }
 
 func TestPauseIsNoPartOfTheTimeToConverge(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates an hour of a running manager")
+	}
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
 		r := startReplica(t, server)
