@@ -5,6 +5,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
 
@@ -37,13 +38,16 @@ func compareInformers() {
 	for range *rounds {
 		for _, kind := range kinds {
 			for _, name := range []string{ours, "client-go"} {
+				serverFirst := c.scrapeServer()
 				before := c.usage(nil)
 				p := c.start(os.Args[0], "run-informer", name, kind)
 				defer p.stop() // in case of a panic
 				if cached := must(p.stdout.ReadString('\n')); cached != fmt.Sprintln(*objects) {
 					log.Panicf("%s: got %q cached objects, want %d", name, cached, *objects)
 				}
-				syncs.add(kind, name, c.usage(p).since(before))
+				r := c.usage(p).since(before)
+				r[clientAllocs], r[serverAllocs] = informerAllocations(p), allocations(serverFirst, c.scrapeServer())
+				syncs.add(kind, name, r)
 				if name == ours && kind != transformedPods {
 					checks.add(kind, name, c.measureCheck(p))
 				}
@@ -51,19 +55,34 @@ func compareInformers() {
 			}
 		}
 	}
-	syncs.print(fmt.Sprintf("First sync of %d objects", *objects), kinds, elapsed, clientCPU, serverCPU, peakRSS)
-	checks.print("One consistency check", kinds, elapsed, clientCPU, serverCPU, peakRSS, requests)
+	syncs.print(fmt.Sprintf("First sync of %d objects", *objects), kinds, elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS)
+	checks.print("One consistency check", kinds, elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS, requests)
 }
 
 // measureCheck has the informer of p check its consistency once.
-func (c *cluster) measureCheck(p *process) row {
-	lists := c.serverMetric(serverLists)
+func (c *cluster) measureCheck(p *process) sample {
+	serverFirst := c.scrapeServer()
+	var serverLast []byte
 	c.settle(p, func() bool { return true }) // lets the garbage collection of the first sync finish
+	allocsBefore := informerAllocations(p)
 	before := c.usage(p)
 	check(p.Process.Signal(syscall.SIGUSR1))
-	r := c.settle(p, func() bool { return c.serverMetric(serverLists) > lists }).since(before)
-	r[requests] = c.serverMetric(serverLists) - lists
+	r := c.settle(p, func() bool {
+		serverLast = c.scrapeServer()
+		return increase(serverFirst, serverLast, serverLists) > 0
+	}).since(before)
+	r[requests] = increase(serverFirst, serverLast, serverLists)
+	r[clientAllocs], r[serverAllocs] = informerAllocations(p)-allocsBefore, allocations(serverFirst, serverLast)
 	return r
+}
+
+// informerAllocations asks a process that executes runInformer how many millions of heap objects
+// it has allocated since its start.
+func informerAllocations(p *process) float64 {
+	check(p.Process.Signal(syscall.SIGUSR2))
+	var count float64
+	must(fmt.Fscanln(p.stdout, &count))
+	return count / 1e6
 }
 
 func (c *cluster) createPodAndRoute(i int) {
@@ -81,8 +100,10 @@ func (c *cluster) createPodAndRoute(i int) {
 	must(c.client.NetworkingV1alpha1().ApplicationRoutes("default").Create(ctx, route, metav1.CreateOptions{}))
 }
 
-// runInformer is the measured process. It prints the size of its cache once that has synced, and checks its consistency
-// on SIGUSR1. Both contenders have the namespace index, and keep managedFields unless the Transform drops them.
+// runInformer is the measured process. It prints the size of its cache once the cache has synced.
+// After that, it checks the consistency of the cache on SIGUSR1, and prints its number of
+// allocations on SIGUSR2. Both contenders have the namespace index, and keep managedFields unless
+// the Transform drops them.
 func runInformer(name, kind string) {
 	config := must(clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG")))
 	indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
@@ -107,11 +128,18 @@ func runInformer(name, kind string) {
 		}))
 	}
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGUSR1)
+	signal.Notify(signals, syscall.SIGUSR1, syscall.SIGUSR2)
 	go i.RunWithContext(ctx)
 	<-i.HasSyncedChecker().Done()
 	fmt.Println(len(i.GetStore().ListKeys()))
-	for range signals {
-		i.(*informer.Informer).CheckConsistency()
+	for received := range signals {
+		switch received {
+		case syscall.SIGUSR1:
+			i.(*informer.Informer).CheckConsistency()
+		case syscall.SIGUSR2:
+			var stats runtime.MemStats
+			runtime.ReadMemStats(&stats)
+			fmt.Println(stats.Mallocs)
+		}
 	}
 }

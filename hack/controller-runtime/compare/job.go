@@ -27,11 +27,16 @@ func compareJob() {
 		storm := o.measure("storm", n/2, func() { latency = o.editDuringStorm() })
 		storm[editLatency] = latency.Seconds()
 		all.add("storm", o.name, storm)
-		all.add("idle", o.name, o.measure("idle", 0, func() { time.Sleep(*idle) }))
+		quiet := o.measure("idle", 0, func() { time.Sleep(*idle) })
+		// The allocations of an idle process are mostly caused by the scrape that counts them.
+		delete(quiet, clientAllocs)
+		delete(quiet, serverAllocs)
+		all.add("idle", o.name, quiet)
 		o.verify(n, n/2+1) // the storm, and the one edit
 	})
 	all.print(fmt.Sprintf("%d WebApps; in the storm, a ConfigMap change rolls %d", n, n/2),
-		[]string{"create", "restart", "storm", "idle"}, elapsed, clientCPU, serverCPU, peakRSS, requests, writes, editLatency)
+		[]string{"create", "restart", "storm", "idle"},
+		elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS, requests, writes, editLatency)
 }
 
 // runJob measures, for each contender, one process that finds n new WebApps and a second one that finds them
@@ -135,7 +140,7 @@ func (o *operator) command() (program string, args []string) {
 }
 
 // measureStart replaces the process with a new one, which has default flags except for its addresses and args.
-func (o *operator) measureStart(phase string, n int, args ...string) row {
+func (o *operator) measureStart(phase string, n int, args ...string) sample {
 	program, ownArgs := o.command()
 	args = slices.Concat(ownArgs, args, []string{"--metrics-bind-address=" + o.metricsAddress})
 	o.process.stop()
@@ -147,23 +152,24 @@ func (o *operator) measureStart(phase string, n int, args ...string) row {
 
 // measure returns the cost of trigger, until the operator has done at least so many reconciles and its queue is empty.
 // Requests are all that the client counts, those for Leases included.
-func (o *operator) measure(phase string, reconciles int, trigger func()) row {
+func (o *operator) measure(phase string, reconciles int, trigger func()) sample {
 	if o.name == ours && *profiles != "" {
 		stop := make(chan struct{})
 		go o.profile(phase, stop)
 		defer func() { stop <- struct{}{} }() // received after the current profile is complete
 	}
-	writesBefore, first := o.serverMetric(serverWrites), get(o.metricsAddress, "/metrics")
+	serverFirst, first := o.scrapeServer(), get(o.metricsAddress, "/metrics")
 	var last []byte
-	increase := func(series string) float64 { return sum(last, series) - sum(first, series) }
 
 	before := o.usage(o.process)
 	trigger()
 	r := o.settle(o.process, func() bool {
 		last = get(o.metricsAddress, "/metrics")
-		return increase("workqueue_work_duration_seconds_count") >= float64(reconciles) && sum(last, "workqueue_depth") == 0
+		return increase(first, last, "workqueue_work_duration_seconds_count") >= float64(reconciles) && sum(last, "workqueue_depth") == 0
 	}).since(before)
-	r[requests], r[writes] = increase("rest_client_requests_total"), o.serverMetric(serverWrites)-writesBefore
+	serverLast := o.scrapeServer()
+	r[requests], r[writes] = increase(first, last, "rest_client_requests_total"), increase(serverFirst, serverLast, serverWrites)
+	r[clientAllocs], r[serverAllocs] = allocations(first, last), allocations(serverFirst, serverLast)
 	return r
 }
 

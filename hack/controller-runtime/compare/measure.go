@@ -5,16 +5,12 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"maps"
-	"math"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -53,7 +49,7 @@ func (p *process) stop() {
 
 // settle waits until the process is quiet and done returns true, and returns its usage when it was last busy.
 // done is called only on a quiet process, normally once, so it can scrape metrics without distorting the result.
-func (c *cluster) settle(p *process, done func() bool) row {
+func (c *cluster) settle(p *process, done func() bool) sample {
 	for range 100 {
 		usage := c.waitUntilQuiet(p)
 		if done() {
@@ -66,7 +62,7 @@ func (c *cluster) settle(p *process, done func() bool) row {
 
 // waitUntilQuiet returns the usage of a process when it was last busy. Busy means more than 2 ms of CPU time in an interval,
 // which allows for a Lease renewal. It returns 30 intervals after the start of the last such one.
-func (c *cluster) waitUntilQuiet(p *process) row {
+func (c *cluster) waitUntilQuiet(p *process) sample {
 	const interval, busySeconds, intervals = 25 * time.Millisecond, 0.002, 30
 	usage := c.usage(p)
 	cpu := usage[clientCPU]
@@ -83,8 +79,8 @@ func (c *cluster) waitUntilQuiet(p *process) row {
 }
 
 // usage reads the clock and /proc. p is nil for a process that is about to start.
-func (c *cluster) usage(p *process) row {
-	r := row{elapsed: float64(time.Now().UnixMicro()) / 1e6, clientCPU: 0, serverCPU: cpuSeconds(c.APIServerPID())}
+func (c *cluster) usage(p *process) sample {
+	r := sample{elapsed: float64(time.Now().UnixMicro()) / 1e6, clientCPU: 0, serverCPU: cpuSeconds(c.APIServerPID())}
 	if p != nil {
 		r[clientCPU] = cpuSeconds(p.Process.Pid)
 		r[peakRSS] = sum(must(os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Process.Pid))), "VmHWM:") / 1024
@@ -102,9 +98,27 @@ func cpuSeconds(pid int) (total float64) {
 	return total
 }
 
-// serverMetric scrapes the API server. That costs it CPU time, so call it between measurements.
-func (c *cluster) serverMetric(series string) float64 {
-	return sum(must(c.kube.RESTClient().Get().AbsPath("/metrics").DoRaw(ctx)), series)
+// scrapeServer returns the metrics of the API server. A scrape costs the API server CPU time, so
+// call scrapeServer between measurements.
+func (c *cluster) scrapeServer() []byte {
+	return must(c.kube.RESTClient().Get().AbsPath("/metrics").DoRaw(ctx))
+}
+
+// increase returns how much a counter has grown between two scrapes, summed over the series that
+// match. before is nil for a process that had not started yet.
+func increase(before, after []byte, series string) float64 {
+	return sum(after, series) - sum(before, series)
+}
+
+// allocations returns how many millions of heap objects a process has allocated between two
+// scrapes. The count includes the allocations of about one scrape.
+func allocations(before, after []byte) float64 {
+	const series = "go_memstats_mallocs_total"
+	count := increase(before, after, series)
+	if count <= 0 {
+		log.Panicf("%s is missing or has not increased", series)
+	}
+	return count / 1e6
 }
 
 // sum adds up the last number of each line whose start matches a regular expression.
@@ -123,80 +137,4 @@ func get(address, path string) []byte {
 	}
 	defer response.Body.Close()
 	return must(io.ReadAll(response.Body))
-}
-
-// The headings of the columns.
-const (
-	elapsed     = "time (s)"
-	clientCPU   = "CPU (s)"
-	serverCPU   = "API server CPU (s)"
-	peakRSS     = "peak RSS (MiB)"
-	requests    = "requests"
-	writes      = "writes"
-	editLatency = "one edit (s)"
-	cpuPerApp   = "CPU per WebApp (ms)"
-	throughput  = "reconciles per second"
-)
-
-// row is one measurement, by column.
-type row map[string]float64
-
-// since subtracts an earlier reading from r. Peak RSS remains that of the whole life of the process.
-func (r row) since(before row) row {
-	for column, value := range before {
-		if column != peakRSS {
-			r[column] = math.Round((r[column]-value)*1e4) / 1e4
-		}
-	}
-	return r
-}
-
-// results has the rows of all rounds, by phase and contender.
-type results map[string]map[string][]row
-
-func (r results) add(phase, contender string, measured row) {
-	log.Printf("%s, %s: %v", phase, contender, measured)
-	if r[phase] == nil {
-		r[phase] = map[string][]row{}
-	}
-	r[phase][contender] = append(r[phase][contender], measured)
-}
-
-// print writes a Markdown table of medians. A peer's cells also have the ratio of our median to theirs.
-func (r results) print(title string, phases []string, columns ...string) {
-	fmt.Printf("\n### %s\n\nMedians. In parentheses: %s divided by that row.\n\n", title, ours)
-	fmt.Printf("| | | %s |\n|---|---|%s\n", strings.Join(columns, " | "), strings.Repeat("--:|", len(columns)))
-	for _, phase := range phases {
-		for _, contender := range slices.Sorted(maps.Keys(r[phase])) {
-			fmt.Printf("| %s | %s |", phase, contender)
-			for _, column := range columns {
-				fmt.Printf(" %s |", r.cell(phase, contender, column))
-			}
-			fmt.Println()
-		}
-	}
-}
-
-func (r results) cell(phase, contender, column string) string {
-	if _, measured := r[phase][contender][0][column]; !measured {
-		return ""
-	}
-	value := median(r[phase][contender], column)
-	text := fmt.Sprintf("%.3g", value)
-	if value >= 100 {
-		text = fmt.Sprintf("%.0f", value)
-	}
-	if contender != ours && value > 0 && r[phase][ours] != nil {
-		text += fmt.Sprintf(" (%.2f)", median(r[phase][ours], column)/value)
-	}
-	return text
-}
-
-func median(rows []row, column string) float64 {
-	var values []float64
-	for _, r := range rows {
-		values = append(values, r[column])
-	}
-	slices.Sort(values)
-	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
