@@ -10,8 +10,10 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/diff"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/workqueue"
 
@@ -52,6 +54,7 @@ func runJob(n, rounds int, defaultContenders string, morePhases func(*operator, 
 		check(o.Restore(ctx, snapshot))
 		must(o.client.PlatformV1alpha1().WebApps("").List(ctx, metav1.ListOptions{})) // waits for the watch cache
 		all.add("create", o.name, o.measureStart("create", n))
+		o.verifyPodSpec()
 		all.add("restart", o.name, o.measureStart("restart", n))
 		morePhases(o, all)
 		o.process.stop()
@@ -122,6 +125,19 @@ type operator struct {
 	process                      *process // the latest one
 	name                         string
 	metricsAddress, debugAddress string
+	firstPodSpec                 *corev1.PodSpec // what the first contender wrote for one WebApp
+}
+
+// verifyPodSpec checks that the current contender has written the same pod spec as the first
+// contender did. Otherwise the contenders would not cause the same work in the API server.
+func (o *operator) verifyPodSpec() {
+	spec := &must(o.kube.AppsV1().Deployments("team-1").Get(ctx, "app-0", metav1.GetOptions{})).Spec.Template.Spec
+	if o.firstPodSpec == nil {
+		o.firstPodSpec = spec
+	}
+	if !equality.Semantic.DeepEqual(o.firstPodSpec, spec) {
+		log.Panicf("the pod spec of %s differs from the first contender's:\n%s", o.name, diff.Diff(o.firstPodSpec, spec))
+	}
 }
 
 func freeAddress() string { return "127.0.0.1:" + must(controlplane.FreePort()) }

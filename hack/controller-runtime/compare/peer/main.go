@@ -1,8 +1,9 @@
 // Command peer is the WebApp controller on controller-runtime, for the benchmarks to compare with.
 //
-// Like ours, it has leader election, four workers and no client-side rate limit, and writes a finalizer, two children
-// and a status. It strips managedFields from its cache and ignores its own status updates. It does less than ours: no
-// pod template, drain, Events or ApplicationRoutes.
+// Like our controller, the peer has leader election, four workers and no client-side rate limit,
+// and writes a finalizer, two children and a status. Its pods get the same default readiness probe
+// and preStop hook. The peer strips managedFields from its cache and ignores its own status
+// updates. It does not implement spec.template, draining, Events or ApplicationRoutes.
 package main
 
 import (
@@ -114,6 +115,11 @@ func (r reconciler) writeChildren(ctx context.Context, app *v1alpha1.WebApp, con
 		c.Image = app.Spec.Image
 		c.Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: app.Spec.Port, Protocol: "TCP"}}
 		c.EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: ref}}}
+		if c.ReadinessProbe == nil {
+			c.ReadinessProbe = &corev1.Probe{}
+		}
+		c.ReadinessProbe.TCPSocket = &corev1.TCPSocketAction{Port: intstr.FromInt32(app.Spec.Port)}
+		c.Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: 5}}}
 		return ctrl.SetControllerReference(app, d, r.Scheme())
 	})
 	return errors.Join(deploymentErr, r.write(ctx, s, func() error {
