@@ -36,7 +36,7 @@ test-race: ## the same with the race detector, which compiles everything again a
 LONG_TESTS = $(shell git grep -l '^//go:build long' | xargs sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' | paste -sd '|' -)
 
 # Their limits and figures are those of one version of Kubernetes.
-test-long compare: override export STEADWATCH_K8S = pinned
+test-long: override export STEADWATCH_K8S = pinned
 
 .PHONY: test-long
 test-long: ## the tests that take minutes: sweeps, faults, failovers, a soak, shards, Helm, a gateway, the image, a reproducible release

@@ -55,7 +55,10 @@ func compareInformers() {
 			}
 		}
 	}
-	syncs.print(fmt.Sprintf("First sync of %d objects", *objects), kinds, elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS)
+	// client-go streams its first list if the API server supports WatchList, and lists otherwise.
+	watchList := sum(c.scrapeServer(), `kubernetes_feature_enabled\{name="WatchList"`) > 0
+	title := fmt.Sprintf("First sync of %d objects, with WatchList=%t in the API server", *objects, watchList)
+	syncs.print(title, kinds, elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS)
 	checks.print("One consistency check", kinds, elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS, requests)
 }
 
