@@ -8,7 +8,10 @@ import (
 )
 
 const (
-	interval = 20 * time.Millisecond
+	// The interval between two checks is a tenth of the time that has passed, within these bounds.
+	// A short wait thus ends promptly, and a long wait takes little CPU from what it waits for.
+	minInterval = 20 * time.Millisecond
+	maxInterval = 500 * time.Millisecond
 	// defaultTimeout only bounds a test that fails. It is far longer than a busy machine needs, so it asserts no speed.
 	defaultTimeout = 2 * time.Minute
 )
@@ -30,15 +33,16 @@ func Eventually(t testing.TB, what string, check func() error) {
 // EventuallyWithin is [Eventually] for a condition that may need more than two minutes.
 func EventuallyWithin(t testing.TB, timeout time.Duration, what string, check func() error) {
 	t.Helper()
-	deadline := time.Now().Add(timeout)
+	start := time.Now()
 	for {
 		err := check()
 		if err == nil {
 			return
 		}
-		if time.Now().After(deadline) {
+		waited := time.Since(start)
+		if waited > timeout {
 			t.Fatalf("waited %s for %s: %v", timeout, what, err)
 		}
-		time.Sleep(interval)
+		time.Sleep(min(max(waited/10, minInterval), maxInterval))
 	}
 }
