@@ -9,7 +9,7 @@ CONTROLPLANE = $(COMPILE) -ldflags=-w -o bin/ ./cmd/controlplane && bin/controlp
 
 .PHONY: help
 help: ## list the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "%-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "%-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## compile the controller, the kubectl plugin and the other programs of cmd/ into bin/
@@ -17,31 +17,36 @@ build: ## compile the controller, the kubectl plugin and the other programs of c
 
 .PHONY: demo
 demo: ## a rollout and four faults, beside client-go, on a local control plane; Ctrl-C or ARGS=-once cleans up
-	@$(COMPILE) -ldflags=-w -o bin/ ./cmd/controller ./hack/demo && bin/demo $(ARGS)
+	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ github.com/steadwatch/steadwatch/cmd/controller ./demo && bin/demo $(ARGS)
 
 .PHONY: lab
 lab: ## follow one change through the informer pipeline, on a local control plane; docs/pipeline.md has exercises
-	@$(COMPILE) -C docs/examples -ldflags=-w -o ../../bin/ ./byhand
-	@$(COMPILE) -ldflags=-w -o bin/ ./hack/lab && bin/lab
+	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ example.com/platform/byhand ./lab && bin/lab
 
 .PHONY: test
-test: ## the tests, on a real API server; ARGS are flags for go test
+test: ## the tests, on a real API server; WHAT=webapp selects packages by directory, and ARGS are flags for go test
 	hack/goenv.sh hack/test.sh $(ARGS)
 
 .PHONY: test-race
 test-race: ## the same with the race detector, which compiles everything again and needs a C compiler
 	hack/test.sh -race $(ARGS)
 
-# The tests in files with the build tag "long", separated by |.
-LONG_TESTS = $(shell git grep -l '^//go:build long' | xargs sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' | paste -sd '|' -)
+.PHONY: sweep
+sweep: ## sweep both controllers, without the race detector; SCENARIOS=app- selects scenarios
+	WHAT=hack/e2e/sweep hack/goenv.sh hack/test.sh -tags long -timeout 90m -run '^TestSweep$$/$(or $(SCENARIOS),.)' $(ARGS)
 
-# Their limits and figures are those of one version of Kubernetes.
-test-long: override export STEADWATCH_K8S = pinned
+# The limits and figures of the long tests are those of one version of Kubernetes.
+test-long test-nightly: override export STEADWATCH_K8S = pinned
 
 .PHONY: test-long
 test-long: ## the tests that take minutes: sweeps, faults, failovers, a soak, shards, Helm, a gateway, the image, a reproducible release
 	@$(CONTROLPLANE) build etcd kube-apiserver kube-controller-manager kube-scheduler kwok kubectl >/dev/null
-	hack/test.sh -race -tags long -timeout 90m -run '^($(LONG_TESTS))$$' $(ARGS)
+	hack/test-long.sh $(ARGS)
+
+.PHONY: test-nightly
+test-nightly: ## the image, and all of "make test" with the race detector on the pinned version of Kubernetes
+	$(MAKE) test-long LONG_TESTS=TestImage
+	$(MAKE) test-race
 
 .PHONY: test-next-client-go
 test-next-client-go: ## the library's tests with client-go 0.38, in a temporary copy; downloads Go 1.27
@@ -49,7 +54,7 @@ test-next-client-go: ## the library's tests with client-go 0.38, in a temporary 
 
 .PHONY: compare
 compare: build ## benchmarks beside client-go and controller-runtime; ARGS=-h lists the flags
-	cd hack/controller-runtime && go build -o ../../bin/ ./compare/...
+	go build -C hack -o ../bin/ ./compare/...
 	bin/compare $(ARGS)
 
 .PHONY: fuzz
@@ -68,7 +73,7 @@ generate: ## deepcopy, clientset, apply configurations, CRDs
 
 .PHONY: simulate
 simulate: ## run a workload on the queue and on client-go's, on a fake clock; ARGS=-h lists the flags
-	@hack/goenv.sh go build -C hack/simulate -ldflags=-w -o ../../bin/ . && bin/simulate $(ARGS)
+	@hack/goenv.sh go build -C hack -ldflags=-w -o ../bin/ ./simulate && bin/simulate $(ARGS)
 
 .PHONY: up
 up: ## start a control plane in .run/ and leave it running
@@ -93,7 +98,7 @@ release: bin/release ## write the artifacts of VERSION to bin/VERSION
 # Always built, because only Go knows whether it is up to date.
 .PHONY: bin/release
 bin/release:
-	@go build -C hack/release -o ../../bin/release .
+	@go build -C hack -o ../bin/ ./release
 
 .PHONY: clean
 clean: down ## stop the control plane and remove bin/

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a command that may be silent for minutes, and says on standard error what it does, at once and every 15 seconds:
 #
-#   hack/progress.sh "compiling the demo" go build ./hack/demo
+#   hack/progress.sh "compiling the demo" go build -C hack ./demo
 what=$1
 shift
 echo "$what" >&2

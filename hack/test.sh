@@ -1,13 +1,32 @@
 #!/usr/bin/env bash
-# Runs the tests of all modules, after getting the programs that they need. It ends with what the skipped tests need.
-# Arguments are flags for go test:
+# Runs the tests of all modules, after getting the programs that they need. At the end, it prints
+# what the skipped tests need. Arguments are flags for go test:
 #
-#   make test ARGS="-run TestErrorsBackOff"
+#   make test WHAT=webapp ARGS="-run TestErrorsBackOff"
+#
+# WHAT and EXCEPT are extended regular expressions. A package is tested if its directory, such as
+# hack/e2e/webapp, matches WHAT and does not match EXCEPT. By default, all packages are tested.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
+results=${RESULTS:-bin/test.json}
 
-# gotestsum prints a line per package, followed by the output of each failed test. The logs of the others, such as the
-# table of TestFaults, are in bin/test.json.
+# The module in hack requires the other two modules, so one go command can test all three in one
+# pool. The end-to-end tests take longest, and therefore start first.
+packages=$(
+  for pattern in ./e2e/... ./... example.com/platform/... github.com/steadwatch/steadwatch/...; do
+    go list -C hack -find -f '{{.ImportPath}}' "$pattern" || exit
+  done | WHAT=${WHAT:-.} EXCEPT=${EXCEPT:-^$} awk '{
+    directory = $0
+    sub(/^github.com\/steadwatch\/steadwatch\//, "", directory)
+    sub(/^example.com\/platform/, "docs/examples", directory)
+    if (!seen[$0]++ && directory ~ ENVIRON["WHAT"] && directory !~ ENVIRON["EXCEPT"]) print
+  }'
+) || exit
+if [ -z "$packages" ]; then
+  echo "WHAT=${WHAT-}: no package matches: name a part of a directory, such as webapp or pkg/informer" >&2
+  exit 1
+fi
+
 hack/progress.sh "compiling the test runner" hack/goenv.sh bash -c '
   go build -C hack/tools -ldflags=-w -o ../../bin/ gotest.tools/gotestsum &&
     go build -ldflags=-w -o bin/ ./cmd/controlplane' || exit
@@ -15,17 +34,13 @@ if [[ " $* " != *" -short "* ]]; then
   bin/controlplane build-for-tests || exit
 fi
 
-# events prints the results of all modules as one stream. Tests mostly wait, hence -p and -parallel. No result comes from
-# Go's test cache, which does not know the sources of the programs that tests build. "make verify" runs vet.
-events() {
-  local module status=0
-  for module in . hack/system hack/controller-runtime hack/simulate docs/examples; do
-    hack/progress.sh "testing $module/..." \
-      go test -C "$module" -json -count=1 -vet=off -timeout 30m -p 4 -parallel 8 ./... "$@" || status=1
-  done
-  return $status
-}
-events "$@" | bin/gotestsum --format-hide-empty-pkg --hide-summary skipped --jsonfile bin/test.json --raw-command -- cat
+# Tests often wait, so -p and -parallel are higher than the number of cores. With many more packages
+# at a time, two cores are so overloaded that leaders lose their Leases. -count=1 bypasses Go's test
+# cache, which does not know the sources of the programs that tests build. "make verify" runs vet.
+# gotestsum prints a line for each package, followed by the output of each failed test. The output
+# of the other tests, such as the table of TestFaults, is in the results file.
+hack/progress.sh "testing" go test -C hack -json -count=1 -vet=off -timeout 30m -p 3 -parallel 8 $packages "$@" |
+  bin/gotestsum --format-hide-empty-pkg --hide-summary skipped --jsonfile "$results" --raw-command -- cat
 status=$?
 
 # skip_reasons prints the message of each skipped test, which is the last line that it has logged.
@@ -34,7 +49,7 @@ skip_reasons() {
     match($0, /"Package":"[^"]*","Test":"[^"]*"/) { test = substr($0, RSTART, RLENGTH) }
     match($0, /"Output":" +[a-z_]+\.go:[0-9]+: /) { reason[test] = substr($0, RSTART + RLENGTH) }
     /"Action":"skip".*"Test":/ { print reason[test] }
-  ' bin/test.json | sed -e 's/\\n".*//' -e 's/\\"/"/g'
+  ' "$results" | sed -e 's/\\n".*//' -e 's/\\"/"/g'
 }
 
 if [ -n "$(skip_reasons)" ]; then
@@ -44,6 +59,11 @@ fi
 # With STEADWATCH_K8S=pinned, a test that needs a newer Kubernetes fails by itself.
 if [ "${CI-}" = true ] && skip_reasons | grep -v '^needs Kubernetes ' >/dev/null; then
   echo "With CI=true, a test may skip only because it needs a newer Kubernetes."
+  exit 1
+fi
+# A -run flag that names a test which has been renamed must not look like a success.
+if [ $status -eq 0 ] && ! grep -q '"Action":"run"' "$results"; then
+  echo "No test has run: check WHAT and -run."
   exit 1
 fi
 exit $status

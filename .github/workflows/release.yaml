@@ -13,8 +13,11 @@ jobs:
   test:
     uses: ./.github/workflows/ci.yaml
 
+  nightly:
+    uses: ./.github/workflows/nightly.yaml
+
   release:
-    needs: test
+    needs: [test, nightly]
     runs-on: ubuntu-24.04
     environment: release
     permissions:

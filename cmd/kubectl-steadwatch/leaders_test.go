@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A tenant's pod can pose as a leader, so its response is untrusted. The rest of the plugin is tested in hack/system,
+// A tenant's pod can pose as a leader, so its response is untrusted. The rest of the plugin is tested in hack/e2e/explain,
 // with kubectl and an API server.
 
 // queryLeader queries a leader that is already forwarded, and that responds with body.

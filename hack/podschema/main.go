@@ -1,7 +1,7 @@
 // Command podschema adjusts the schema of spec.template, spec.strategy and spec.ports in the generated WebApp CRD, in place.
 // Markers cannot do that, because the types belong to Kubernetes. hack/update-codegen.sh runs it after controller-gen:
 //
-//	go run ./hack/podschema manifests/crd/platform.tejo.dev_webapps.yaml
+//	go run -C hack ./podschema ../manifests/crd/platform.tejo.dev_webapps.yaml
 //
 // # Limits
 //

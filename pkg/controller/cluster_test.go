@@ -28,7 +28,7 @@ import (
 const requestTime = 5 * time.Millisecond
 
 // cluster has ConfigMaps in the namespace "n", and one watch of them, on a fake clock. It lets a test follow a loop for minutes.
-// hack/system has loops on a real API server.
+// hack/e2e/controller has loops on a real API server.
 type cluster struct {
 	mu       sync.Mutex
 	version  int

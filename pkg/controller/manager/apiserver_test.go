@@ -25,7 +25,7 @@ import (
 
 // apiServer is an in-memory API server behind an http.RoundTripper, so that it works in a synctest bubble. It serves
 // get, list, watch, create and update for any namespaced resource, in JSON. Only a test deletes, and an object that
-// leaves a selector causes no event. The tests with a real API server are in hack/system.
+// leaves a selector causes no event. The tests with a real API server are in hack/e2e/manager.
 type apiServer struct {
 	mu       sync.Mutex
 	objects  map[objectKey]*unstructured.Unstructured

@@ -1,0 +1,17 @@
+# The scripts in this directory source this file. It installs the programs without which tests skip,
+# and needs Debian, Go, a C compiler, make, git and micromamba. With CI=true, a skipped test is a
+# failure, unless the test needs a newer Kubernetes than conda-forge has.
+export CI=true DEBIAN_FRONTEND=noninteractive
+
+conda=${XDG_CACHE_HOME:-$HOME/.cache}/steadwatch/conda
+export PATH=$conda/bin:$PATH
+
+if ! hash prometheus promtool chromium crun umoci 2>/dev/null; then
+  sudo=()
+  [ "$(id -u)" -eq 0 ] || sudo=(sudo -n)
+  "${sudo[@]}" apt-get -q update
+  "${sudo[@]}" apt-get -q -o DPkg::Lock::Timeout=120 install -y --no-install-recommends prometheus chromium crun umoci
+fi
+if ! hash traefik actionlint 2>/dev/null; then
+  micromamba create -y -q -p "$conda" --override-channels -c conda-forge traefik=3 actionlint
+fi

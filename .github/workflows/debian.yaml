@@ -1,0 +1,40 @@
+# Runs one of the scripts in .ci on Debian. The workflows CI and Nightly call this one.
+name: Debian
+
+on:
+  workflow_call:
+    inputs:
+      script:
+        type: string
+        required: true
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: golang:1.26-bookworm # .ci/setup.sh installs Debian packages
+      options: --privileged --init # TestImage runs a container
+    steps:
+    - uses: actions/checkout@v5
+      with:
+        persist-credentials: false
+    - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        micromamba-binary-path: /usr/local/bin/micromamba
+        init-shell: none
+    - uses: actions/cache@v4
+      with:
+        path: |
+          /go/pkg/mod
+          ~/.cache/go-build
+          ~/.cache/steadwatch/controlplane
+        key: go-${{ inputs.script }}-${{ hashFiles('**/go.sum', 'pkg/controller/controllertest/controlplane/binaries/pinned.mod') }}
+        restore-keys: go-${{ inputs.script }}-
+    - run: '"$SCRIPT"'
+      env:
+        SCRIPT: ${{ inputs.script }}

@@ -1,0 +1,89 @@
+package controller
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/hack/e2e"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+)
+
+// A controller starts, finds the objects of two tenants, and calls a dependency for each. For one tenant, which has more
+// objects than there are workers, that call does not return while the test runs. So with a FIFO, or if namespaces took
+// turns by the number of keys, it would soon hold all workers for good.
+func TestOtherTenantsConvergeWhileADependencyHangsForOne(t *testing.T) {
+	t.Parallel()
+	healthy := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	stuck := e2e.NewFixture(t, healthy.ControlPlane)
+	labels := map[string]string{"provisioner": healthy.Namespace} // the cluster is shared
+	stuck.CreateLabeledConfigMaps(10, labels)
+	healthy.CreateLabeledConfigMaps(100, labels)
+	dependency := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.FormValue("tenant") == stuck.Namespace {
+			<-t.Context().Done()
+		}
+	}))
+	t.Cleanup(dependency.Close)
+
+	o := healthy.ManagerOptions()
+	o.Namespaces, o.DebugAddress = nil, e2e.FreeAddress(t)
+	runProvisioner(healthy, o, "provisioner="+healthy.Namespace, dependency.URL)
+
+	poll.Eventually(t, "the objects of the healthy tenant", func() error {
+		provisioned, err := healthy.ConfigMaps().List(t.Context(), metav1.ListOptions{LabelSelector: "provisioned"})
+		if err != nil {
+			return err
+		}
+		return e2e.Equal(len(provisioned.Items), 100)
+	})
+
+	// The workers that are now free go to the stuck tenant as well, and the debug endpoints say so.
+	poll.Eventually(t, "the explanation of a queued key", func() error {
+		queue := e2e.HTTPGet("http://" + o.DebugAddress + "/debug/queue")
+		if err := e2e.Contains(queue, "4 processing on 4 workers", "namespace  "+stuck.Namespace, "Queued "); err != nil {
+			return err
+		}
+		_, queued, _ := strings.Cut(queue, "Queued ")
+		next := strings.Fields(queued)[1] // read anew each time: a worker that returns from the healthy tenant takes this key
+		return e2e.Contains(e2e.HTTPGet("http://"+o.DebugAddress+"/debug/explain?key="+next),
+			"has waited for a worker", "the workers are held by "+stuck.Namespace+"/")
+	})
+}
+
+// runProvisioner runs a manager until the test ends. Its controller calls url for each selected ConfigMap, and labels it.
+func runProvisioner(f *e2e.Fixture, o *manager.Options, selector, url string) {
+	f.Helper()
+	m, err := manager.New(o)
+	f.Must(err)
+	kube := kubernetes.NewForConfigOrDie(m.Config)
+	provision := func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+		response, err := http.Get(url + "?tenant=" + key.Namespace)
+		if err != nil {
+			return controller.Result{}, err
+		}
+		defer response.Body.Close()
+		_, err = kube.CoreV1().ConfigMaps(key.Namespace).Patch(ctx, key.Name, types.MergePatchType,
+			[]byte(`{"metadata": {"labels": {"provisioned": "true"}}}`), metav1.PatchOptions{})
+		return controller.Result{}, err
+	}
+	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		primary := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{LabelSelector: selector})
+		primary.AddEventHandler(queue.EnqueueSelf())
+		return primary, provision
+	}
+	f.Must(m.Add(f.Context(), "provisioner", controller.Options{}, setUp))
+	f.RunManager(m)
+}

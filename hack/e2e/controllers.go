@@ -1,0 +1,274 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	gatewayclient "sigs.k8s.io/gateway-api/pkg/client/clientset/versioned/typed/apis/v1"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller/explain"
+	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
+	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/scheme"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+)
+
+// Controllers are those of WebApps and ApplicationRoutes, running in this process.
+type Controllers struct {
+	Apps, Routes explain.Controller // the first informer of each is that of its own resource
+	informers    []*informer.Informer
+	cancel       context.CancelFunc
+	running      sync.WaitGroup
+}
+
+// StartControllers runs the controllers as cmd/controller does. When it returns, their handlers have received all
+// existing objects.
+func (f *Fixture) StartControllers() {
+	f.Helper()
+	f.startControllersWith(f.ControlPlane.Config())
+}
+
+// startControllersWith is StartControllers for another way to the API server, such as a proxy. Events bypass it.
+func (f *Fixture) startControllersWith(server *rest.Config) {
+	f.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	c := &Controllers{cancel: cancel}
+	f.Controllers = c
+
+	events := record.NewBroadcaster(record.WithContext(ctx))
+	events.StartRecordingToSink(&coreclient.EventSinkImpl{Interface: f.Kube.CoreV1().Events("")})
+	recorder := events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "steadwatch"})
+	logged := rest.CopyConfig(server)
+	logged.Wrap(Interceptor(f.logRequest).Wrap)
+	logged.Wrap(controller.RecordWrites)
+	factory := shared.NewFactory(logged, shared.FactoryOptions{Namespaces: []string{f.Namespace}, Standby: true})
+	config := factory.ClientConfig()
+	client := versioned.NewForConfigOrDie(config)
+
+	appScope, appQueue := factory.NewScope(ctx), controller.NewQueue(f.Namespace, controller.Options{})
+	apps := webapp.New(kubernetes.NewForConfigOrDie(config), client, appScope, appQueue, recorder)
+	c.Apps = explain.Controller{Resource: webapp.Resource, Queue: appQueue, Informers: appScope.Informers()}
+
+	routeScope, routeQueue := factory.NewScope(ctx), controller.NewQueue(f.Namespace, controller.Options{})
+	routes := applicationroute.New(gatewayclient.NewForConfigOrDie(config), client, routeScope, routeQueue, recorder, f.RouteOptions)
+	c.Routes = explain.Controller{Resource: applicationroute.Resource, Queue: routeQueue, Informers: routeScope.Informers()}
+
+	c.informers = factory.Informers()
+	factory.Start(ctx)
+	poll.Eventually(f, "the caches to sync", func() error { return informer.SyncError(f.Namespace, c.informers...) })
+	factory.Activate()
+	poll.Eventually(f, "the handlers to sync", func() error {
+		return Equal(appScope.HandlersHaveSynced() && routeScope.HandlersHaveSynced(), true)
+	})
+	c.running.Go(func() { f.Check("run the WebApp controller", appQueue.Run(ctx, apps.Reconcile)) })
+	c.running.Go(func() { f.Check("run the ApplicationRoute controller", routeQueue.Run(ctx, routes.Reconcile)) })
+}
+
+func (f *Fixture) StopControllers() {
+	if f.Controllers != nil {
+		f.Controllers.cancel()
+		f.Controllers.running.Wait()
+		f.Controllers = nil
+	}
+}
+
+// RestartControllers also drops the events that handlers have yet to receive, and resets the count of reads.
+func (f *Fixture) RestartControllers() {
+	f.Helper()
+	f.StopControllers()
+	f.Requests.TakeReads()
+	f.StartControllers()
+}
+
+// RequestLog has the requests for single objects in the fixture's namespace.
+type RequestLog struct {
+	mu       sync.Mutex
+	writes   []string // such as "PATCH deployments/web 200"
+	accepted int      // writes that have succeeded; never reset
+	reads    int
+	fault    func(*http.Request) error
+}
+
+func (l *RequestLog) takeWrites() (writes []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	writes, l.writes = l.writes, nil
+	return writes
+}
+
+func (l *RequestLog) TakeReads() (reads int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	reads, l.reads = l.reads, 0
+	return reads
+}
+
+func (l *RequestLog) peek() (writes []string, accepted int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.writes), l.accepted
+}
+
+// SetFault has fault called before each request of the controllers. If it returns an error, the request fails with it.
+func (f *Fixture) SetFault(fault func(*http.Request) error) {
+	f.Requests.mu.Lock()
+	defer f.Requests.mu.Unlock()
+	f.Requests.fault = fault
+}
+
+func IsPatchOf(r *http.Request, object string) bool {
+	return r.Method == http.MethodPatch && strings.HasSuffix(r.URL.Path, "/"+object)
+}
+
+// logRequest is the interceptor that fills f.requests, and injects the fault of SetFault.
+func (f *Fixture) logRequest(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+	l := &f.Requests
+	l.mu.Lock()
+	fault := l.fault
+	l.mu.Unlock()
+	if fault != nil {
+		if err := fault(r); err != nil {
+			return nil, err
+		}
+	}
+	response, err := next.RoundTrip(r)
+	_, object, inNamespace := strings.Cut(r.URL.Path, f.Namespace+"/")
+	if err != nil || !inNamespace {
+		return response, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case r.Method != http.MethodGet:
+		l.writes = append(l.writes, fmt.Sprint(r.Method, " ", object, " ", response.StatusCode))
+		if response.StatusCode < http.StatusMultipleChoices {
+			l.accepted++
+		}
+	case strings.Contains(object, "/"): // neither a list nor a watch
+		l.reads++
+	}
+	return response, nil
+}
+
+// WaitUntilIdle waits until the caches equal the API server's objects, and no key is queued or being reconciled. An
+// event may still be on its way from a cache to a handler.
+func (f *Fixture) WaitUntilIdle() {
+	f.Helper()
+	client := metadata.NewForConfigOrDie(f.ControlPlane.Config())
+	for _, i := range f.Controllers.informers {
+		poll.Eventually(f, "the cache of "+i.String()+" to catch up", func() error { return compareCache(f.Context(), client, i) })
+	}
+	f.waitForQueues()
+}
+
+// compareCache returns nil if the informer has the same versions as the API server.
+func compareCache(ctx context.Context, client metadata.Interface, i *informer.Informer) error {
+	if i.CRDNotInstalled() {
+		return nil
+	}
+	options := metav1.ListOptions{LabelSelector: i.ListOptions().LabelSelector}
+	list, err := client.Resource(i.Resource()).Namespace(i.Namespace()).List(ctx, options)
+	if err != nil {
+		return err
+	}
+	live, cached := map[string]string{}, map[string]string{}
+	for _, o := range list.Items {
+		live[cache.MetaObjectToName(&o).String()] = o.ResourceVersion
+	}
+	for _, o := range i.Items() {
+		cached[cache.MetaObjectToName(o).String()] = o.GetResourceVersion()
+	}
+	if diff := cmp.Diff(live, cached); diff != "" {
+		return fmt.Errorf("resourceVersions (-want +got):\n%s", diff)
+	}
+	return nil
+}
+
+// waitForQueues waits until every key is done, waits for its retry, or has failed for good.
+func (f *Fixture) waitForQueues() {
+	f.Helper()
+	poll.Eventually(f, "the queues to be idle", func() error {
+		for _, e := range slices.Concat(f.Controllers.Apps.Queue.Entries(), f.Controllers.Routes.Queue.Entries()) {
+			// A key that was added during its reconcile is Idle for a moment before it is Queued again.
+			hasFailedForGood := e.State == controller.Idle && e.Last.ConsecutiveFailures > 0
+			if e.State != controller.Delayed && !hasFailedForGood {
+				return fmt.Errorf("got %s in the state %s, want it done or delayed", e.Key, e.State)
+			}
+		}
+		return nil
+	})
+}
+
+// DiscardWrites forgets the writes that have led to the current state. Unlike settle it causes no reconcile, so a
+// needless write is left for ExpectWrites to find. The controllers must have acted on the last change already.
+func (f *Fixture) DiscardWrites() {
+	f.Helper()
+	f.WaitUntilIdle()
+	f.Requests.takeWrites()
+}
+
+// Settle waits until the controllers have nothing left to write, and returns the writes since its last call.
+//
+// It reconciles every object from current caches until that changes nothing. An event that reaches its handler later
+// can only repeat such a reconcile. To test that an event causes a reconcile, wait for its effect before calling settle.
+func (f *Fixture) Settle() []string {
+	f.Helper()
+	poll.Eventually(f, "the controllers to stop writing", func() error {
+		_, before := f.Requests.peek()
+		f.WaitUntilIdle()
+		for _, c := range []explain.Controller{f.Controllers.Apps, f.Controllers.Routes} {
+			for _, o := range c.Informers[0].Items() {
+				c.Queue.Add(cache.MetaObjectToName(o))
+			}
+		}
+		f.waitForQueues()
+		if writes, after := f.Requests.peek(); after != before {
+			return fmt.Errorf("got %d more writes, want none; the last is %s", after-before, writes[len(writes)-1])
+		}
+		return nil
+	})
+	return f.Requests.takeWrites()
+}
+
+// ExpectWrites waits until the controllers have made these writes by themselves, and checks that they make no others, not even
+// if every object is reconciled again.
+func (f *Fixture) ExpectWrites(want ...string) {
+	f.Helper()
+	poll.Eventually(f, "the writes", func() error {
+		if got, _ := f.Requests.peek(); len(got) < len(want) {
+			return fmt.Errorf("got %q, want %q", got, want)
+		}
+		return nil
+	})
+	if got := f.Settle(); !slices.Equal(got, want) {
+		f.Errorf("got the writes %q, want %q", got, want)
+	}
+}
+
+// ExpectOneStatusPatch checks that an undecodable object was reported once. A second reconcile may come before the
+// watch has delivered that write. The API server rejects its patch, because of the resourceVersion.
+func (f *Fixture) ExpectOneStatusPatch(object string) {
+	f.Helper()
+	patch := "PATCH " + object + "/status "
+	got := slices.DeleteFunc(f.Settle(), func(write string) bool { return write == patch+"409" })
+	if want := []string{patch + "200"}; !slices.Equal(got, want) {
+		f.Errorf("got the writes %q apart from conflicts, want %q", got, want)
+	}
+}

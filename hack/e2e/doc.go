@@ -1,0 +1,32 @@
+// Package e2e holds the fixtures of the end-to-end tests, which run on a real etcd and
+// kube-apiserver. The tests are in its subdirectories, one for each subject:
+//
+//	adopt             operators on controller-runtime or a generated factory that adopt the library
+//	applicationroute  the ApplicationRoute controller
+//	controller        the queue, its event handlers, and the detection of hot loops
+//	docs              the links of the docs, and the template for a new controller
+//	explain           /debug/explain, the live page and the kubectl plugin
+//	faults            long tests of outages, silent watches and failovers
+//	informer          lists, watches, undecodable objects and read-your-writes
+//	install           manifests, the Helm chart, RBAC, alerts, the dashboard, the image, releases
+//	manager           the process: flags, leader election, probes and shards
+//	sweep             the sweeps of both controllers
+//	webapp            the WebApp controller
+//
+// Most tests run in parallel on the control plane that their package shares. Each test has a
+// [Fixture], which is a namespace of its own with clients for it:
+//
+//	t.Parallel()
+//	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+//	f.StartControllers()
+//	f.CreateApp()
+//	f.WaitForDeployment("the first image", e2e.HasImage("web:1"))
+//
+// [Fixture.StartControllers] runs both controllers in the test's process, and [Fixture.RunBinary]
+// runs the real cmd/controller. A test starts a control plane of its own only if it changes
+// something cluster-wide, or needs pods to run.
+//
+// A helper belongs here only if several subjects use it. All paths are relative to the directory of
+// a subject, so "../../.." is the root of the repository. Tests in files with the build tag "long"
+// take minutes, and "make test-long" runs them.
+package e2e

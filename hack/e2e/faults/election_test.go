@@ -1,0 +1,95 @@
+//go:build long
+
+package faults
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/hack/e2e"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+)
+
+// fillPriorityLevel has another service account occupy all seats of workload-low until the test ends. It sends more
+// requests than the API server has seats, each with a body that never ends.
+func fillPriorityLevel(f *e2e.Fixture) {
+	f.Helper()
+	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "greedy"}}
+	_, err := f.Kube.CoreV1().ServiceAccounts(f.Namespace).Create(f.Context(), account, metav1.CreateOptions{})
+	f.Must(err)
+	config, err := f.ControlPlane.ServiceAccountConfig(f.Context(), f.Namespace, account.Name)
+	f.Must(err)
+	client, err := rest.HTTPClientFor(config)
+	f.Must(err)
+
+	ctx, url := f.Context(), config.Host+"/apis/authentication.k8s.io/v1/selfsubjectreviews" // needs no permission
+	occupySeat := func() {
+		body, writer := io.Pipe()
+		stop := context.AfterFunc(ctx, func() { writer.Close() })
+		defer stop()
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, body)
+		if err != nil {
+			panic(err)
+		}
+		request.Header.Set("Content-Type", "application/json")
+		if response, err := client.Do(request); err == nil { // it has timed out, or was rejected
+			response.Body.Close()
+		}
+	}
+	var running sync.WaitGroup
+	for range 80 {
+		running.Go(func() {
+			for ctx.Err() == nil {
+				occupySeat()
+			}
+		})
+	}
+	f.Cleanup(running.Wait)
+}
+
+// The passing of time is the subject, hence the wait.
+func TestFlowSchemaKeepsTheLeaderWhileItsPriorityLevelIsFull(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		name, component string
+		wantExit        bool
+	}{
+		{"with the FlowSchema", "manifests/components/flow-schema", false},
+		{"without it", "", true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			fiftySeats := []string{"--max-requests-inflight=30", "--max-mutating-requests-inflight=20"}
+			f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{ExtraAPIServerArgs: fiftySeats}))
+			f.Install("manifests", test.component)
+			if test.component != "" {
+				f.WaitForFlowSchema()
+			}
+			p := f.RunInstalled("steadwatch")
+			f.WaitForCanary(p.MetricsAddress, "")
+			exited := make(chan error, 1)
+			go func() { exited <- p.WaitForExit() }()
+
+			fillPriorityLevel(f)
+
+			select {
+			case err := <-exited:
+				f.Check("whether it has failed", e2e.Equal(err != nil, true))
+				f.Check("whether the leader has exited", e2e.Equal(true, test.wantExit))
+				f.Check("its log", e2e.Contains(p.Log(), "leader election lost"))
+			case <-time.After(25 * time.Second):
+				f.Check("whether the leader has exited", e2e.Equal(false, test.wantExit))
+				metrics := e2e.HTTPGet("http://" + p.MetricsAddress + "/metrics")
+				f.Check("its metrics", e2e.Contains(metrics, `leader_election_master_status{name="steadwatch"} 1`))
+			}
+		})
+	}
+}

@@ -1,0 +1,209 @@
+//go:build long
+
+package faults
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/steadwatch/steadwatch/hack/e2e"
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
+)
+
+var faultsDuration = flag.Duration("faults", 12*time.Minute, "how long TestFaults runs; its outage ends after 6 minutes")
+
+// fault is something that goes wrong between the controller and the API server, from begin on.
+type fault struct {
+	name  string
+	most  time.Duration // how long a change may wait
+	begin func(*trial)
+}
+
+var faults = []fault{
+	{"none", 5 * time.Second, func(*trial) {}},
+	{"the watch on WebApps goes silent", 35 * time.Second, func(r *trial) {
+		r.proxy.Add(faultproxy.Rule{URL: "/webapps?", Open: true, Freeze: true})
+	}},
+	{"a connection is half dead: pings are answered, requests are not", 35 * time.Second, func(r *trial) {
+		r.proxy.Add(faultproxy.Rule{URL: "/webapps?", Open: true, Freeze: true, Connection: true})
+	}},
+	{"all watches are silent, new ones too", 3 * time.Minute, func(r *trial) {
+		r.proxy.Add(faultproxy.Rule{URL: "watch=true", Freeze: true})
+	}},
+	{"every watch ends as soon as it is opened", 3 * time.Minute, func(r *trial) {
+		r.proxy.Add(faultproxy.Rule{URL: "watch=true", Status: http.StatusOK})
+	}},
+	{"every watch fails with 410", 3 * time.Minute, func(r *trial) {
+		r.proxy.Add(faultproxy.Rule{URL: "watch=true", Status: http.StatusGone})
+	}},
+	{"the API server is down for 5 minutes", 60 * time.Second, func(r *trial) {
+		r.proxy.Close()
+		time.Sleep(5 * time.Minute)
+		if err := r.proxy.Up(); err != nil {
+			r.Errorf("restart the proxy: %v", err)
+		}
+		r.endOutage()
+	}},
+	{"etcd is restored from a backup, and the API server restarted", 35 * time.Second, func(r *trial) {
+		backup, err := r.ControlPlane.Snapshot(r.Context())
+		r.Must(err)
+		time.Sleep(time.Minute) // of changes that will be lost
+		r.Must(r.ControlPlane.Restore(r.Context(), backup))
+		r.endOutage()
+	}},
+	{"the permission for the canary's Lease is missing", 5 * time.Second, func(r *trial) {
+		r.proxy.Add(faultproxy.Rule{URL: "steadwatch-canary", Status: http.StatusForbidden})
+	}},
+}
+
+// TestFaults changes a WebApp every 7 seconds while the installed binary has each of the faults above, at real intervals,
+// and measures how long a change waits until the Deployment has it. It prints the table of docs/operate.md.
+// The passing of time is the subject, hence the sleeps and the upper bounds.
+func TestFaults(t *testing.T) {
+	t.Parallel()
+	rows := make([]string, len(faults))
+	t.Cleanup(func() {
+		t.Log("\n| what is wrong | a change waits: median | at most | restarts |\n| --- | --- | --- | --- |\n" + strings.Join(rows, "\n"))
+	})
+	var trials sync.WaitGroup // all at once, whatever -parallel says: they mostly wait
+	defer trials.Wait()
+	for n, injected := range faults {
+		trial := func(t *testing.T) {
+			r := newTrial(t, strings.HasPrefix(injected.name, "etcd"))
+			r.measure(injected)
+			most := slices.Max(r.waits)
+			rows[n] = fmt.Sprintf("| %s | %.0f s | %.0f s | %d |", injected.name, e2e.Median(r.waits).Seconds(), most.Seconds(), r.restarts)
+			if most > injected.most {
+				t.Errorf("%s: a change waited for %s, want at most %s", injected.name, most, injected.most)
+			}
+		}
+		trials.Go(func() { t.Run(fmt.Sprint(n), trial) })
+	}
+}
+
+// trial is the run of the controller under one fault.
+type trial struct {
+	*e2e.Fixture
+	proxy      *faultproxy.Proxy
+	kubeconfig string
+	restarts   int
+
+	mu      sync.Mutex
+	changes map[int]time.Time // that the Deployment does not have yet, by the number in the image
+	waits   []time.Duration
+}
+
+// newTrial prepares a trial. With alone it has a control plane of its own, for a fault that would hit the other trials.
+func newTrial(t *testing.T, alone bool) *trial {
+	var control *controlplane.ControlPlane
+	if alone {
+		control = controlplane.ForTest(t, controlplane.Config{})
+		e2e.InstallCRDs(t, control)
+	} else {
+		control = e2e.SharedControlPlane(t)
+	}
+	f := e2e.NewFixture(t, control)
+	e2e.ControllerBinary(t) // before anybody waits for it
+	proxy := f.StartProxy(control.Config())
+	return &trial{Fixture: f, proxy: proxy, kubeconfig: f.KubeconfigOf(proxy.Config()), changes: map[int]time.Time{}}
+}
+
+// measure runs the controller as a kubelet does, and the fault from the second minute on.
+func (r *trial) measure(injected fault) {
+	ctx, cancel := context.WithTimeout(r.Context(), *faultsDuration)
+	defer cancel()
+	r.CreateApp(func(s *v1alpha1.WebAppSpec) { s.Image = "web:0" })
+	var running sync.WaitGroup
+	running.Go(func() { r.kubelet(ctx) })
+	r.WaitForNewLeader("")
+	running.Go(func() { r.change(ctx) })
+	running.Go(func() { r.observe(ctx) })
+	time.Sleep(time.Minute)
+	injected.begin(r)
+	running.Wait()
+	for _, since := range r.changes {
+		r.waits = append(r.waits, time.Since(since)) // these never reached the Deployment
+	}
+}
+
+// kubelet starts the controller again 10 seconds after it has ended, and sends it SIGTERM when /healthz has failed for
+// a minute.
+func (r *trial) kubelet(ctx context.Context) {
+	for ; ctx.Err() == nil; r.restarts++ {
+		p, ended := r.RunBinary(r.kubeconfig), make(chan struct{})
+		go func() { _ = p.WaitForExit(); close(ended) }() // any exit is a restart
+		for failures := 0; failures < 3; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ended:
+				failures = 3
+			case <-time.After(20 * time.Second):
+				if failures++; e2e.HTTPGet("http://"+p.HealthAddress+"/healthz") == "ok" {
+					failures = 0
+				}
+			}
+		}
+		r.Log("restarted:", p.LogEnd())
+		_ = p.Signal(syscall.SIGTERM) // it may have exited already
+		<-ended
+		time.Sleep(10 * time.Second)
+	}
+}
+
+// change gives the WebApp another image every 7 seconds.
+func (r *trial) change(ctx context.Context) {
+	for n := 1; ctx.Err() == nil; n++ {
+		time.Sleep(7 * time.Second)
+		at := time.Now()
+		patch := fmt.Appendf(nil, `{"spec": {"image": "web:%d"}}`, n)
+		_, err := r.WebApps.Patch(ctx, "web", types.MergePatchType, patch, metav1.PatchOptions{})
+		r.mu.Lock()
+		if err == nil {
+			r.changes[n] = at
+		}
+		r.mu.Unlock()
+	}
+}
+
+// observe records when the Deployment has caught up.
+func (r *trial) observe(ctx context.Context) {
+	for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
+		d, err := r.Kube.AppsV1().Deployments(r.Namespace).Get(ctx, "web", metav1.GetOptions{})
+		if err != nil {
+			continue
+		}
+		var has int
+		_, _ = fmt.Sscanf(d.Spec.Template.Spec.Containers[0].Image, "web:%d", &has) // every image of this test has that form
+		r.mu.Lock()
+		for n, since := range r.changes {
+			if n <= has {
+				r.waits = append(r.waits, time.Since(since))
+				delete(r.changes, n)
+			}
+		}
+		r.mu.Unlock()
+	}
+}
+
+// endOutage restarts the clock of each change that is still waiting, because no controller can work during an outage.
+func (r *trial) endOutage() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for n := range r.changes {
+		r.changes[n] = time.Now()
+	}
+}

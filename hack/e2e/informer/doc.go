@@ -1,0 +1,2 @@
+// Package informer tests pkg/informer on a real API server.
+package informer

@@ -1,0 +1,140 @@
+//go:build long && linux
+
+package install
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"os/exec"
+	"runtime"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/registry"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/opencontainers/runtime-spec/specs-go"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/steadwatch/steadwatch/hack/e2e"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+)
+
+// TestImage installs with "make deploy", and then does the kubelet's part: it pulls the image and runs it. It is long
+// because a release shares no build cache with the tests. .ci/run runs it all the same.
+func TestImage(t *testing.T) {
+	umoci, crun := e2e.LookPath(t, "umoci"), e2e.LookPath(t, "crun")
+	if exec.Command("unshare", "--mount", "--pid", "--fork", "true").Run() != nil {
+		t.Skip("needs the privilege to start a container: run as root")
+	}
+	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	pod := deploy(f, "IMAGE="+startRegistry(t)+"/steadwatch:v1.2.3", "PLATFORMS=linux/"+runtime.GOARCH)
+	// The pods pass the namespace's Pod Security level and are scheduled.
+	e2e.Output(t, f.AsAdmin(controlplane.Binary(t, "kubectl"),
+		"rollout", "status", "--namespace=steadwatch-system", "deployment/steadwatch", "--timeout=3m"))
+
+	dir := t.TempDir()
+	images, err := layout.Write(dir+"/images", empty.Index)
+	f.Must(err)
+	refName := layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": "pulled"})
+	f.Must(images.AppendImage(pull(f, pod.Containers[0].Image, runtime.GOARCH), refName))
+	e2e.Output(t, exec.Command(umoci, "unpack", "--image", dir+"/images:pulled", dir+"/bundle"))
+	health, metrics := e2e.FreeAddress(t), e2e.FreeAddress(t) // the container shares the host's network
+	configureBundle(f, dir+"/bundle", pod,
+		"--health-probe-bind-address="+health, "--metrics-bind-address="+metrics, "--debug-bind-address=")
+
+	// crun rejects hosts with hybrid cgroups even when it does not use cgroups, so it gets a view without them.
+	const withoutCgroups = `mount -t tmpfs none /sys/fs/cgroup && exec "$@"`
+	container := exec.Command("unshare", "--mount", "sh", "-c", withoutCgroups, "sh",
+		crun, "--root", dir+"/state", "--cgroup-manager=disabled",
+		"run", "--bundle", dir+"/bundle", "--pid-file", dir+"/pid", "controller")
+	container.Stderr = t.Output()
+	container.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // crun cannot forward SIGKILL
+	f.Must(container.Start())
+	t.Cleanup(func() {
+		_ = container.Process.Signal(syscall.SIGTERM) // crun forwards it
+		f.Must(container.Wait())
+	})
+
+	f.CreateApp()
+	f.WaitForCondition("Ready", "True Available")
+	for _, probe := range []*corev1.Probe{pod.Containers[0].LivenessProbe, pod.Containers[0].ReadinessProbe} {
+		f.WaitForProbe("http://" + health + probe.HTTPGet.Path)
+	}
+	proc := "/proc/" + e2e.ReadFile(t, dir+"/pid")
+	state := e2e.ReadFile(t, proc+"/status") + e2e.ReadFile(t, proc+"/mountinfo") + e2e.HTTPGet("http://"+metrics+"/metrics")
+	f.Check("the container's status, mounts and metrics",
+		e2e.Contains(state, "Uid:\t65532", "CapEff:\t0000000000000000", "NoNewPrivs:\t1", "/rootfs / ro", `version="v1.2.3"`))
+}
+
+// startRegistry returns the address of an in-memory registry.
+func startRegistry(t *testing.T) string {
+	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	t.Cleanup(server.Close)
+	return server.Listener.Addr().String()
+}
+
+// deploy runs "make deploy" and returns the pod that it has specified.
+func deploy(f *e2e.Fixture, variables ...string) corev1.PodSpec {
+	f.Helper()
+	e2e.Output(f, f.AsAdmin("make", append([]string{"-C", "../../..", "deploy"}, variables...)...))
+	return f.InstalledPod("steadwatch")
+}
+
+// pull pulls an image by a reference that must have a digest.
+func pull(f *e2e.Fixture, reference, architecture string) v1.Image {
+	f.Helper()
+	digest, err := name.NewDigest(reference)
+	f.Must(err)
+	pulled, err := remote.Image(digest, remote.WithPlatform(v1.Platform{OS: "linux", Architecture: architecture}))
+	f.Must(err)
+	return pulled
+}
+
+// configureBundle applies the pod's arguments, security context (except for seccomp) and service account to an OCI
+// runtime bundle. The user and the entrypoint remain those of the image.
+func configureBundle(f *e2e.Fixture, bundle string, pod corev1.PodSpec, flags ...string) {
+	f.Helper()
+	config, err := f.ControlPlane.ServiceAccountConfig(f.Context(), "steadwatch-system", pod.ServiceAccountName)
+	f.Must(err)
+	secrets := bundle + "/rootfs/var/run/secrets/kubernetes.io/serviceaccount/"
+	f.Must(os.MkdirAll(secrets, 0o755))
+	f.Must(os.WriteFile(secrets+"token", []byte(config.BearerToken), 0o644))
+	f.Must(os.WriteFile(secrets+"ca.crt", config.CAData, 0o644))
+	f.Must(os.WriteFile(secrets+"namespace", []byte("steadwatch-system"), 0o644))
+	server, err := url.Parse(config.Host)
+	f.Must(err)
+
+	var spec specs.Spec
+	f.Must(json.Unmarshal([]byte(e2e.ReadFile(f.T, bundle+"/config.json")), &spec))
+	container := pod.Containers[0]
+	spec.Root.Readonly = *container.SecurityContext.ReadOnlyRootFilesystem
+	spec.Process = &specs.Process{
+		User:            spec.Process.User,
+		Cwd:             "/",
+		Args:            append(append(spec.Process.Args, container.Args...), flags...),
+		NoNewPrivileges: !*container.SecurityContext.AllowPrivilegeEscalation,
+		Capabilities:    &specs.LinuxCapabilities{},
+		Env: []string{
+			"KUBERNETES_SERVICE_HOST=" + server.Hostname(),
+			"KUBERNETES_SERVICE_PORT=" + server.Port(),
+			fmt.Sprint("GOMEMLIMIT=", container.Resources.Limits.Memory().Value()),
+		},
+	}
+	spec.Mounts = []specs.Mount{
+		{Destination: "/proc", Type: "proc", Source: "proc"},
+		{Destination: "/dev", Type: "tmpfs", Source: "tmpfs"},
+	}
+	spec.Linux = &specs.Linux{Namespaces: []specs.LinuxNamespace{{Type: "pid"}, {Type: "mount"}, {Type: "uts"}}}
+	data, err := json.Marshal(spec)
+	f.Must(err)
+	f.Must(os.WriteFile(bundle+"/config.json", data, 0o600))
+}

@@ -1,0 +1,101 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+)
+
+// WaitForCanary waits until the metric with these labels says that a watch has delivered a write of the canary, which only a
+// leader makes.
+func (f *Fixture) WaitForCanary(metricsAddress, labels string) {
+	f.Helper()
+	metric := "\nsteadwatch_canary_last_observed_timestamp_seconds" + labels + " "
+	poll.Eventually(f, "the canary", func() error {
+		if strings.Contains(f.WaitForResponse("http://"+metricsAddress+"/metrics", metric), metric+"0\n") {
+			return errors.New("got the timestamp 0, want that of an observed write")
+		}
+		return nil
+	})
+}
+
+// RunNamespaceManager runs a manager unlike cmd/controller: its one controller, of a built-in and cluster-scoped
+// resource, always fails. It returns the metrics address.
+func (f *Fixture) RunNamespaceManager(name string) string {
+	f.Helper()
+	o := manager.NewOptions(name, new(flag.FlagSet))
+	o.Config, o.LeaderElectionNamespace = f.ControlPlane.Config(), f.Namespace
+	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", FreeAddress(f), FreeAddress(f)
+	m, err := manager.New(o)
+	f.Must(err)
+	namespaces := corev1.SchemeGroupVersion.WithResource("namespaces")
+	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+		primary := shared.ClusterScoped[*corev1.Namespace](scope, namespaces, informer.Options{})
+		primary.AddEventHandler(q.EnqueueSelf())
+		return primary, func(context.Context, cache.ObjectName) (controller.Result, error) {
+			return controller.Result{}, controller.TerminalError(errors.New("the tenant has no budget"))
+		}
+	}
+	f.Must(m.Add(f.Context(), name, controller.Options{}, setUp))
+	f.RunManager(m)
+	return o.MetricsAddress
+}
+
+// ManagerOptions are the defaults of cmd/controller, for the fixture's namespace and with free ports.
+func (f *Fixture) ManagerOptions() *manager.Options {
+	o := manager.NewOptions("steadwatch", new(flag.FlagSet))
+	o.Config, o.Namespaces, o.LeaderElectionNamespace = f.ControlPlane.Config(), []string{f.Namespace}, f.Namespace
+	o.HealthAddress, o.MetricsAddress, o.DebugAddress = FreeAddress(f), FreeAddress(f), ""
+	return o
+}
+
+// RunManager runs m until the test ends. Run must not fail, as it does if m loses its Lease.
+func (f *Fixture) RunManager(m *manager.Manager) {
+	result := make(chan error, 1)
+	go func() { result <- m.Run(f.Context()) }()
+	f.Cleanup(func() { f.Check("the result of Run", <-result) })
+}
+
+// Leader returns who holds the Lease, "" if nobody does.
+func (f *Fixture) Leader() string {
+	f.Helper()
+	name, err := f.getLeader()
+	f.Must(err)
+	return name
+}
+
+func (f *Fixture) getLeader() (string, error) {
+	lease, err := f.Kube.CoordinationV1().Leases(f.Namespace).Get(f.Context(), "steadwatch", metav1.GetOptions{})
+	if err != nil {
+		return "", err
+	}
+	return ptr.Deref(lease.Spec.HolderIdentity, ""), nil
+}
+
+// WaitForNewLeader waits until the Lease has a holder other than before, and returns it.
+func (f *Fixture) WaitForNewLeader(before string) (name string) {
+	f.Helper()
+	poll.Eventually(f, "another leader", func() (err error) {
+		if name, err = f.getLeader(); err != nil {
+			return err
+		}
+		if name == before || name == "" {
+			return fmt.Errorf("got the holder %q, want one other than %q", name, before)
+		}
+		return nil
+	})
+	return name
+}

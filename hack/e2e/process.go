@@ -1,0 +1,138 @@
+package e2e
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"testing"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+)
+
+// Process is a running cmd/controller.
+type Process struct {
+	*os.Process
+	WaitForExit                                 func() error // for the exit; it may be called more than once
+	logFile                                     string
+	HealthAddress, MetricsAddress, DebugAddress string // addresses
+}
+
+// RunBinary starts cmd/controller for the fixture's namespace. It ends with the test.
+func (f *Fixture) RunBinary(kubeconfig string, flags ...string) *Process {
+	f.Helper()
+	return StartProcess(f, ControllerBinary(f), f.Namespace, kubeconfig, f.Env, flags...)
+}
+
+// KubeconfigOf returns a file for RunBinary.
+func (f *Fixture) KubeconfigOf(config *rest.Config) string {
+	f.Helper()
+	file := filepath.Join(f.TempDir(), "kubeconfig")
+	f.Must(f.ControlPlane.WriteKubeconfig(file, config))
+	return file
+}
+
+// StartProcess is RunBinary for any build of cmd/controller, and for benchmarks.
+func StartProcess(t testing.TB, binary, namespace, kubeconfig string, env []string, flags ...string) *Process {
+	t.Helper()
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	p := &Process{logFile: log.Name(), HealthAddress: FreeAddress(t), MetricsAddress: FreeAddress(t), DebugAddress: FreeAddress(t)}
+	defaults := []string{
+		"--kubeconfig=" + kubeconfig,
+		"--namespaces=" + namespace,
+		"--leader-election-namespace=" + namespace,
+		"--default-gateway=gateways/public",
+		"--health-probe-bind-address=" + p.HealthAddress,
+		"--metrics-bind-address=" + p.MetricsAddress,
+		"--debug-bind-address=" + p.DebugAddress,
+		"-v=2",
+	}
+	command := exec.Command(binary, append(defaults, flags...)...)
+	command.Env = append(os.Environ(), env...)
+	command.Stderr, command.SysProcAttr = log, controlplane.ChildAttributes()
+	if err := command.Start(); err != nil {
+		t.Fatal(err)
+	}
+	p.Process, p.WaitForExit = command.Process, sync.OnceValue(command.Wait)
+	t.Cleanup(func() {
+		p.KillAndWait()
+		if t.Failed() {
+			t.Logf("the log of process %d ends with:\n%s", p.Pid, p.LogEnd())
+		}
+	})
+	return p
+}
+
+func (p *Process) KillAndWait() {
+	_ = p.Kill()        // it may have exited already
+	_ = p.WaitForExit() // which reports the signal
+}
+
+// Terminate sends SIGTERM and waits for the exit.
+func (p *Process) Terminate() error {
+	if err := p.Signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	return p.WaitForExit()
+}
+
+func (p *Process) Log() string {
+	all, err := os.ReadFile(p.logFile)
+	if err != nil {
+		return err.Error()
+	}
+	return string(all)
+}
+
+func (p *Process) LogEnd() string {
+	logged := p.Log()
+	return logged[max(0, len(logged)-20_000):]
+}
+
+func FreeAddress(t testing.TB) string {
+	t.Helper()
+	port, err := controlplane.FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return "127.0.0.1:" + port
+}
+
+// WaitForResponse waits until the response from url contains all texts, and returns it.
+func (f *Fixture) WaitForResponse(url string, texts ...string) (body string) {
+	f.Helper()
+	poll.Eventually(f, "the response from "+url, func() error {
+		body = HTTPGet(url)
+		return Contains(body, texts...)
+	})
+	return body
+}
+
+func (f *Fixture) WaitForProbe(url string) {
+	f.Helper()
+	poll.Eventually(f, "the probe "+url, func() error { return Equal(HTTPGet(url), "ok") })
+}
+
+// HTTPGet returns the body of the response, or else the error.
+func HTTPGet(url string) string {
+	r, err := http.Get(url)
+	if err != nil {
+		return err.Error()
+	}
+	defer r.Body.Close()
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return err.Error()
+	}
+	return string(body)
+}

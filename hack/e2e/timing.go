@@ -1,0 +1,64 @@
+package e2e
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+// This file holds what the long tests of faults and of hot loops share. Time on the real clock is
+// their subject, so they sleep and assert upper bounds. They mostly wait, and run in parallel.
+
+// TakeTurns replaces t.Parallel in a test that takes a few minutes and starts many processes. Such
+// tests run beside the longer ones, but one after the other, even if they are in different packages.
+func TakeTurns(t *testing.T) {
+	t.Parallel()
+	t.Cleanup(takeTurn(t))
+}
+
+// InTurn runs a step that keeps the CPU busy, while no test that has called TakeTurns is running.
+func InTurn(t testing.TB, step func()) {
+	defer takeTurn(t)()
+	step()
+}
+
+func takeTurn(t testing.TB) (release func()) {
+	t.Helper()
+	release, err := lock("turn")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return release
+}
+
+// TimeUntil returns how long it takes until check returns nil, or the last error once limit has passed. It polls less
+// often than package poll, because dozens of callers wait at once and for minutes.
+func TimeUntil(limit time.Duration, check func() error) (time.Duration, error) {
+	for start := time.Now(); ; time.Sleep(250 * time.Millisecond) {
+		err := check()
+		if took := time.Since(start); err == nil || took > limit {
+			return took, err
+		}
+	}
+}
+
+// Await is TimeUntil for a step that must succeed, however slowly.
+func Await(t testing.TB, what string, check func() error) time.Duration {
+	t.Helper()
+	took, err := TimeUntil(5*time.Minute, check)
+	if err != nil {
+		t.Fatalf("waited %s for %s: %v", Seconds(took), what, err)
+	}
+	return took
+}
+
+func Seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
+
+func Median[T cmp.Ordered](values []T) T { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
+// IsReady is a check for await.
+func IsReady(healthAddress string) func() error {
+	return func() error { return Equal(HTTPGet("http://"+healthAddress+"/readyz"), "ok") }
+}

@@ -1,0 +1,2 @@
+// Package webapp tests the WebApp controller on a real API server.
+package webapp

@@ -1,0 +1,48 @@
+//go:build long
+
+package webapp
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/steadwatch/steadwatch/hack/e2e"
+)
+
+// It lets the first call of kubectl in a recipe fail, then the second, and so on, until the recipe has no call left to fail.
+func TestMovesSurviveTheFailureOfAnyCommand(t *testing.T) {
+	control := clusterForMoves(t)
+	for name, x := range map[string]struct {
+		from, to recipe
+		goesBack bool // after each failure
+	}{
+		"in, and again":  {from: moveOut, to: moveIn},
+		"in, and back":   {from: moveOut, to: moveIn, goesBack: true},
+		"out, and again": {from: moveIn, to: moveOut},
+		"out, and back":  {from: moveIn, to: moveOut, goesBack: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newMove(t, control)
+			pods := m.finish(x.from)
+			for call := 1; ; call++ {
+				m.failingCall = call
+				output, succeeded := m.paste(x.to)
+				m.failingCall = 0
+				if !strings.Contains(output, "the test lets this fail") {
+					if !succeeded || call == 1 {
+						t.Fatalf("got this from a paste with %d calls, want some calls and success:\n%s", call-1, output)
+					}
+					break
+				}
+				if succeeded {
+					t.Fatalf("got success although call %d has failed, want the recipe to stop:\n%s", call, output)
+				}
+				if x.goesBack {
+					m.Check("the pods after going back", e2e.Equal(m.finish(x.from), pods))
+				}
+			}
+			m.waitForPods(x.to.webApp)
+		})
+	}
+}

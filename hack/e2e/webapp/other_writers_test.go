@@ -1,0 +1,79 @@
+package webapp
+
+import (
+	"fmt"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/steadwatch/steadwatch/hack/e2e"
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+)
+
+func TestRolloutUndoIsRevertedWithAnEvent(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	f.StartControllers()
+	f.CreateApp(func(s *v1alpha1.WebAppSpec) {
+		container := corev1.Container{Name: "app", Env: []corev1.EnvVar{{Name: "OLD", Value: "1"}}}
+		s.Template = &corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{container}}}
+	})
+	first := f.WaitForDeployment("the first version", e2e.HasImage("web:1"))
+	f.PatchApp(`{"image": "web:2", "template": {"spec": {"containers": [{"name": "app"}]}}}`)
+	f.WaitForDeployment("the second version", e2e.HasImage("web:2"))
+
+	f.PatchDeployment(types.JSONPatchType, fmt.Sprintf( // as kubectl rollout undo does
+		`[{"op": "replace", "path": "/spec/template", "value": %s}, {"op": "replace", "path": "/metadata/annotations", "value": %s}]`,
+		e2e.ToJSON(first.Spec.Template), e2e.ToJSON(first.Annotations)))
+	f.WaitForRevertEvent("WebApp", `reverted .spec.template.spec.containers[name="app"].image, changed by field manager "other"`)
+	d := f.WaitForDeployment("reverted", e2e.HasImage("web:2"))
+	// The undo has made the other writer the manager of OLD, so that variable stays.
+	f.Check("the number of variables", e2e.Equal(len(d.Spec.Template.Spec.Containers[0].Env), 1))
+
+	f.Settle()
+	f.PatchDeployment(types.StrategicMergePatchType, // as kubectl set env does
+		`{"spec": {"template": {"spec": {"containers": [{"name": "app", "env": [{"name": "OLD", "$patch": "delete"}]}]}}}}`)
+	f.ExpectWrites()
+	f.WaitForDeployment("cleaned up", func(d *appsv1.Deployment) bool { return len(d.Spec.Template.Spec.Containers[0].Env) == 0 })
+}
+
+func TestServiceIsTakenOverOnceItHasAnOwnerReference(t *testing.T) {
+	t.Parallel()
+	for name, port := range map[string]corev1.ServicePort{
+		"the same port":                     {Port: 8080},
+		"another number with the same name": {Name: "http", Port: 80},
+		"another number without a name":     {Port: 80},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+			f.StartControllers()
+			running, err := f.Services().Create(t.Context(), &corev1.Service{
+				ObjectMeta: metav1.ObjectMeta{Name: "web"},
+				Spec:       corev1.ServiceSpec{Selector: map[string]string{"app": "web"}, Ports: []corev1.ServicePort{port}},
+			}, metav1.CreateOptions{})
+			f.Must(err)
+			f.CreateApp()
+			message := f.WaitForCondition("Degraded", "True AlreadyExists")
+			f.Check("the message", e2e.Contains(message, "webapp.md#move-a-running-deployment-in"))
+
+			running.OwnerReferences = []metav1.OwnerReference{{
+				APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: "WebApp", Name: "web", UID: f.GetApp().UID, Controller: new(true),
+			}}
+			_, err = f.Services().Update(t.Context(), running, metav1.UpdateOptions{})
+			f.Must(err)
+			f.WaitForCondition("Degraded", "False AsExpected")
+
+			s, err := f.Services().Get(t.Context(), "web", metav1.GetOptions{})
+			f.Must(err)
+			f.Check("the ClusterIP", e2e.Equal(s.Spec.ClusterIP, running.Spec.ClusterIP))
+			f.Check("the selector", e2e.Equal(e2e.ToJSON(s.Spec.Selector), `{"platform.tejo.dev/webapp":"web"}`))
+			f.Check("the ports", e2e.Equal(e2e.ToJSON(s.Spec.Ports), `[{"name":"http","protocol":"TCP","port":8080,"targetPort":"http"}]`))
+			f.Settle()
+			f.ExpectWrites()
+		})
+	}
+}

@@ -1,0 +1,72 @@
+package webapp
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/steadwatch/steadwatch/hack/e2e"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+)
+
+// TestRollouts runs on a control plane where Deployments get pods.
+func TestRollouts(t *testing.T) {
+	t.Parallel()
+	control := controlplane.ForTest(t, controlplane.Config{Full: true})
+	if err := control.ApplyFile(t.Context(), "../../../manifests/crd"); err != nil {
+		t.Fatal(err)
+	}
+	for name, test := range map[string]func(*e2e.Fixture){
+		"the default preStop hook is restricted, and ends within the drain": checkDefaultPreStopHook,
+		"a full quota fails a rollout only at its deadline":                 checkRolloutUnderFullQuota,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := e2e.NewFixture(t, control)
+			f.StartControllers()
+			test(f)
+		})
+	}
+}
+
+func checkDefaultPreStopHook(f *e2e.Fixture) {
+	f.Must(f.ControlPlane.Apply(f.Context(), fmt.Appendf(nil,
+		"{apiVersion: v1, kind: Namespace, metadata: {name: %s, labels: {pod-security.kubernetes.io/enforce: restricted}}}", f.Namespace)))
+	f.CreateApp()
+	f.WaitForCondition("Stalled", "True FailedCreate") // so the level is enforced
+
+	f.PatchApp(`{"template": {"spec": {"containers": [{"name": "app", "securityContext": {"runAsNonRoot": true,
+		"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"}}}]}}}`)
+
+	f.WaitForCondition("Ready", "True Available")
+	pods, err := f.Kube.CoreV1().Pods(f.Namespace).List(f.Context(), metav1.ListOptions{})
+	f.Must(err)
+	pod := pods.Items[0].Spec
+	f.Check("the lifecycle of a pod", e2e.Equal(e2e.ToJSON(pod.Containers[0].Lifecycle), `{"preStop":{"sleep":{"seconds":5}}}`))
+	// The hook counts against the grace period.
+	gracePeriod := time.Duration(*pod.TerminationGracePeriodSeconds) * time.Second
+	if drain := f.GetApp().Spec.DrainTimeout.Duration; gracePeriod > drain {
+		f.Errorf("got the drainTimeout %s, want at least the grace period, %s", drain, gracePeriod)
+	}
+}
+
+func checkRolloutUnderFullQuota(f *e2e.Fixture) {
+	f.CreateApp()
+	f.WaitForCondition("Ready", "True Available")
+	f.LimitPodsTo(2)
+
+	f.PatchApp(`{"image": "web:2"}`)
+
+	poll.Eventually(f, "the quota to be the cause", func() error {
+		return e2e.Contains(f.WaitForCondition("Ready", "False FailedCreate"), "exceeded quota: small")
+	})
+	expectKstatus(f, kstatus.InProgressStatus)
+
+	f.PatchApp(`{"progressDeadlineSeconds": 1}`)
+	f.Check("the message", e2e.Contains(f.WaitForCondition("Ready", "False ProgressDeadlineExceeded"), "exceeded quota: small"))
+	expectKstatus(f, kstatus.FailedStatus)
+}
