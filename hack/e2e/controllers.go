@@ -30,9 +30,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// Controllers are those of WebApps and ApplicationRoutes, running in this process.
+// Controllers holds the WebApp and ApplicationRoute controllers that run in the test's process.
 type Controllers struct {
-	Apps, Routes explain.Controller // the first informer of each is that of its own resource
+	Apps, Routes explain.Controller // each lists the informer for its own resource first
 	informers    []*informer.Informer
 	cancel       context.CancelFunc
 	running      sync.WaitGroup
@@ -97,7 +97,7 @@ func (f *Fixture) RestartControllers() {
 	f.StartControllers()
 }
 
-// RequestLog has the requests for single objects in the fixture's namespace.
+// RequestLog records the requests for single objects in the fixture's namespace.
 type RequestLog struct {
 	mu       sync.Mutex
 	writes   []string // such as "PATCH deployments/web 200"

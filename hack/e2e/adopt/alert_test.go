@@ -13,7 +13,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// Prometheus has the manager's rules too, none of which may fire for this operator.
+// Prometheus also loads the manager's alerts. This operator does not use the manager, so none of
+// those alerts may fire.
 func TestAlertFiresAndResolves(t *testing.T) {
 	t.Parallel()
 	e2e.LookPath(t, "prometheus") // skips the test early if that is missing

@@ -74,7 +74,8 @@ func expectNothingForbidden(f *e2e.Fixture, p *e2e.Process, metrics string) {
 	}
 }
 
-// tryEverything has the process make every kind of request.
+// tryEverything creates, changes and deletes objects, so that the process sends every kind of
+// request that it needs a permission for.
 func tryEverything(f *e2e.Fixture, p *e2e.Process, listsSecrets bool) {
 	f.Helper()
 	f.CreateApp(func(s *v1alpha1.WebAppSpec) { s.Port = 80 })
