@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a command with settings that make Go compile quickly: no cgo, no debug information, no inlining outside the
-# standard library, and less garbage collection in the compiler.
+# standard library, and less garbage collection. The control planes of tests inherit GOGC and GOMEMLIMIT too.
 #
 #   hack/goenv.sh go test -short ./pkg/...
 #

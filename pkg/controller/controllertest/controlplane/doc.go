@@ -33,6 +33,9 @@
 // STEADWATCH_K8S=pinned restricts Kubernetes' own programs to the version of 3 and 5, and STEADWATCH_K8S=conda-forge to that of 4.
 // Either takes precedence over KUBEBUILDER_ASSETS.
 //
+// The programs inherit only PATH, GOGC and GOMEMLIMIT from the environment. With GOGC=400,
+// kube-apiserver starts with about a quarter less CPU time, and takes about 600 MiB instead of 400.
+//
 // # Limits
 //
 //   - It is for tests only: etcd accepts requests from every user of this

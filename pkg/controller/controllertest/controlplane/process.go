@@ -73,7 +73,7 @@ func (p *process) run() error {
 	cmd := exec.Command(p.path, p.args...)
 	cmd.Args[0] = filepath.Join(p.dir, p.name) // Down finds it by this name
 	cmd.Dir = p.dir
-	cmd.Env = []string{"HOME=" + p.dir, "PATH=" + os.Getenv("PATH")}
+	cmd.Env = p.environment()
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.SysProcAttr = ChildAttributes()
@@ -90,6 +90,18 @@ func (p *process) run() error {
 	}()
 	p.cmd, p.exited, p.stopped = cmd, exited, false
 	return nil
+}
+
+// environment returns the environment of the process. It inherits only a few variables, because
+// others, such as ETCD_DATA_DIR or HTTPS_PROXY, would change what the programs do.
+func (p *process) environment() []string {
+	environment := []string{"HOME=" + p.dir}
+	for _, name := range []string{"PATH", "GOGC", "GOMEMLIMIT"} {
+		if value, isSet := os.LookupEnv(name); isSet {
+			environment = append(environment, name+"="+value)
+		}
+	}
+	return environment
 }
 
 // stop kills the process, as a crash would.
