@@ -396,6 +396,7 @@ func checkAgainstFIFO(t *testing.T, scenario func(*testing.T, contender) time.Du
 
 // 2,000 keys in 10 namespaces fail for three minutes, and then succeed in 50 ms.
 func TestRecoveryIsAsFastAsWithAFIFO(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("simulates an outage of 2,000 keys")
 	}
@@ -424,6 +425,7 @@ func TestRecoveryIsAsFastAsWithAFIFO(t *testing.T) {
 
 // 100 keys are requeued until there have been 3,000 reconciles.
 func TestThroughputIsThatOfAFIFO(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("simulates 36 runs of 3,000 reconciles")
 	}

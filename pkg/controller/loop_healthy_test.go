@@ -200,6 +200,7 @@ func TestDelayDoesNotKeepALoopAlive(t *testing.T) {
 // The response to a patch that changes nothing shows somebody else's latest edit. If edits come at a
 // steady rate, they can therefore look like a fight. docs/queue.md describes this and its remedy.
 func TestPatchWithoutEffectBesideSteadyEdits(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("a large simulation")
 	}
@@ -253,6 +254,7 @@ func tenTimesASecond(edit func(n int)) {
 }
 
 func TestBusyKeyIsNeitherSlowedNorReported(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("simulates 27 workloads of up to 8,000 edits")
 	}

@@ -111,6 +111,7 @@ func percentile[T float64 | time.Duration](sorted []T, p int) T { return sorted[
 
 // 1,000 healthy keys of 5 ms are in the namespace "a". There are more slow keys than workers, or else no queue would stall.
 func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("simulates 25 workloads of 1,000 keys")
 	}
@@ -191,6 +192,7 @@ func randomWorkload(seed uint64) workload {
 // Fairness has a price: healthy keys in one of n busy namespaces get 1/n of the time, where a FIFO serves them by their
 // number. So single workloads are slower than with client-go, and the bounds are on the distribution.
 func TestRandomWorkloads(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("simulates 30 workloads of up to 1,800 keys")
 	}
