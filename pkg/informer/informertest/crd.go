@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path"
 	"reflect"
@@ -16,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/kube-openapi/pkg/validation/spec"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/yamlstream"
 )
 
 // crdSpec is what we need of a CustomResourceDefinition, whose own Go type is in a module of server code.
@@ -104,14 +105,12 @@ func readCRDs(file string) ([]crdSpec, error) {
 		return nil, err
 	}
 	var crds []crdSpec
-	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(data), len(data))
-	for {
-		var document map[string]any
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			return crds, nil
-		}
+	for encoded, err := range yamlstream.Documents(yaml.NewYAMLOrJSONDecoder(bytes.NewReader(data), len(data))) {
 		if err != nil {
+			return nil, err
+		}
+		var document map[string]any
+		if err := json.Unmarshal(encoded, &document); err != nil {
 			return nil, err
 		}
 		if document["kind"] != "CustomResourceDefinition" {
@@ -123,6 +122,7 @@ func readCRDs(file string) ([]crdSpec, error) {
 		}
 		crds = append(crds, crd)
 	}
+	return crds, nil
 }
 
 // toJSON is for values that came from JSON or are made of its types, which cannot fail.

@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/restmapper"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/yamlstream"
+	"github.com/steadwatch/steadwatch/pkg/internal/yamlstream"
 )
 
 // ApplyFile calls Apply for a file, or for the files *.yaml, *.yml and *.json in a directory, in

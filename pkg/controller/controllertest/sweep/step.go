@@ -14,7 +14,7 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/apimachinery/pkg/util/yaml"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/yamlstream"
+	"github.com/steadwatch/steadwatch/pkg/internal/yamlstream"
 )
 
 // parsedStep is a Step with the variables of one run filled in.
