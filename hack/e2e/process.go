@@ -19,9 +19,12 @@ import (
 // Process is a running cmd/controller.
 type Process struct {
 	*os.Process
-	WaitForExit                                 func() error // for the exit; it may be called more than once
-	logFile                                     string
-	HealthAddress, MetricsAddress, DebugAddress string // addresses
+	// WaitForExit returns the result of exec.Cmd.Wait. It may be called more than once.
+	WaitForExit func() error
+	// The addresses on which the process listens, as host:port.
+	HealthAddress, MetricsAddress, DebugAddress string
+
+	logFile string
 }
 
 // RunBinary starts cmd/controller for the fixture's namespace. It ends with the test.
