@@ -12,18 +12,9 @@ if [ -z "$tests" ]; then
   exit 1
 fi
 
-# run runs the tests that its first argument lists, two packages at a time.
-run() {
-  local selected=$1
-  shift
-  [ -n "$selected" ] || return 0
-  WHAT="^($(cut -d' ' -f1 <<<"$selected" | sort -u | paste -sd '|' -))\$" EXCEPT= \
-    hack/test.sh -race -tags long -timeout 90m -p 2 -run "^($(cut -d' ' -f2 <<<"$selected" | paste -sd '|' -))\$" "$@"
-}
+directories=$(cut -d' ' -f1 <<<"$tests" | sort -u | paste -sd '|' -)
+names=$(cut -d' ' -f2 <<<"$tests" | paste -sd '|' -)
 
-# The tests of these packages assert upper bounds on real time, so no other tests run beside them.
-timed='^hack/e2e/(controller|faults) '
-status=0
-RESULTS=bin/test-timed.json run "$(grep -E "$timed" <<<"$tests")" "$@" || status=1
-run "$(grep -vE "$timed" <<<"$tests")" "$@" || status=1
-exit $status
+# Only one package runs at a time. Some long tests assert upper bounds on real time, and others keep
+# two cores busy, so two packages make each other fail. GOGC lowers the CPU time of the API servers.
+WHAT="^($directories)\$" EXCEPT= GOGC=400 exec hack/test.sh -race -tags long -timeout 90m -p 1 -run "^($names)\$" "$@"

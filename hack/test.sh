@@ -8,7 +8,7 @@
 # hack/e2e/webapp, matches WHAT and does not match EXCEPT. By default, all packages are tested.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
-results=${RESULTS:-bin/test.json}
+results=bin/test.json
 
 # The module in hack requires the other two modules, so one go command can test all three in one
 # pool. The end-to-end tests take longest, and therefore start first.

@@ -11,7 +11,7 @@ import (
 const binDir = "../../../bin/e2e"
 
 // lock waits for the lock with this name, and takes it. Each package of tests is a process of its
-// own, so the lock is a file. It also excludes other goroutines of the same process.
+// own, so the lock is a file.
 func lock(name string) (unlock func(), err error) {
 	if err := os.MkdirAll(binDir, 0o755); err != nil {
 		return nil, err

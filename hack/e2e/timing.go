@@ -9,29 +9,7 @@ import (
 )
 
 // This file holds what the long tests of faults and of hot loops share. Time on the real clock is
-// their subject, so they sleep and assert upper bounds. They mostly wait, and run in parallel.
-
-// TakeTurns replaces t.Parallel in a test that takes a few minutes and starts many processes. Such
-// tests run beside the longer ones, but one after the other, even if they are in different packages.
-func TakeTurns(t *testing.T) {
-	t.Parallel()
-	t.Cleanup(takeTurn(t))
-}
-
-// InTurn runs a step that keeps the CPU busy, while no test that has called TakeTurns is running.
-func InTurn(t testing.TB, step func()) {
-	defer takeTurn(t)()
-	step()
-}
-
-func takeTurn(t testing.TB) (release func()) {
-	t.Helper()
-	release, err := lock("turn")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return release
-}
+// their subject, so they sleep and assert upper bounds.
 
 // TimeUntil returns how long it takes until check returns nil, or the last error once limit has passed. It polls less
 // often than package poll, because dozens of callers wait at once and for minutes.

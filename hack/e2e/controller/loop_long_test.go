@@ -32,7 +32,6 @@ import (
 const firstMinuteLimit = 120
 
 func TestLoopsInTime(t *testing.T) {
-	e2e.TakeTurns(t)
 	var running sync.WaitGroup
 	defer running.Wait()
 	for name, test := range loopCases {
@@ -70,7 +69,6 @@ func (test loopCase) runInTime(t *testing.T) {
 
 // The Deployment controller answers each write of the spec with many of the status.
 func TestLoopsBesideTheDeploymentController(t *testing.T) {
-	e2e.TakeTurns(t)
 	control := controlplane.ForTest(t, controlplane.Config{Full: true})
 	e2e.InstallCRDs(t, control)
 

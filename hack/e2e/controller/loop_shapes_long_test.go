@@ -316,7 +316,6 @@ func removeAnnotations(r shapeReconcile) error {
 }
 
 func TestLoopShapesAreNamed(t *testing.T) {
-	e2e.TakeTurns(t)
 	control := controlplane.ForTest(t, controlplane.Config{Full: true})
 	if err := control.Apply(t.Context(), []byte(thingCRD)); err != nil {
 		t.Fatal(err)

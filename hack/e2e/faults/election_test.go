@@ -57,7 +57,6 @@ func fillPriorityLevel(f *e2e.Fixture) {
 
 // The passing of time is the subject, hence the wait.
 func TestFlowSchemaKeepsTheLeaderWhileItsPriorityLevelIsFull(t *testing.T) {
-	t.Parallel()
 	for _, test := range []struct {
 		name, component string
 		wantExit        bool

@@ -19,7 +19,6 @@ import (
 // One of two API servers loses etcd. It keeps its watches open and sends bookmarks, so only a consistent read shows the
 // fault, and only a new connection gets away from it.
 func TestAPIServerLosesEtcd(t *testing.T) {
-	e2e.TakeTurns(t)
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
 	e2e.InstallCRDs(t, f.ControlPlane)
 	resources := []schema.GroupVersionResource{installKinds(f, 1)[0], e2e.ConfigMapResource}

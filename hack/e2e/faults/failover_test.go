@@ -41,7 +41,6 @@ type replica struct {
 
 // A standby whose cache has missed a change becomes the leader, and must not undo what its predecessor has rolled out.
 func TestFailover(t *testing.T) {
-	e2e.TakeTurns(t)
 	control := e2e.SharedControlPlane(t)
 	e2e.ControllerBinary(t) // before anybody waits for it
 	controllers := map[string]func(*e2e.Fixture, *rest.Config) replica{"binary": binaryReplica, "without child": plainReplica}

@@ -56,7 +56,6 @@ func (s *sized) DeepCopyObject() runtime.Object { return &sized{*s.DeepCopy(), s
 //
 // The seed determines the choices, but not how they interleave.
 func TestHistory(t *testing.T) {
-	e2e.TakeTurns(t)
 	t.Logf("-seed=%d", *e2e.Seed)
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
 	resource := installKinds(f, 1)[0]

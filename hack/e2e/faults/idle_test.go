@@ -75,6 +75,10 @@ func TestIdleLoad(t *testing.T) {
 	t.Log("\n| idle | informers | requests an hour | new connections an hour |\n| --- | --- | --: | --: |\n" + strings.Join(rows, "\n"))
 }
 
+// startingInformers lets one subtest at a time start its informers. Hundreds of initial lists at
+// once would overload the API server, and the leaders of other tests would lose their Leases.
+var startingInformers sync.Mutex
+
 // measureIdleLoad counts from the start of the informers, but leaves out their first list, their first watch and the
 // connections for those. It fails the test if an informer reports an error.
 func measureIdleLoad(f *e2e.Fixture, of library, resources []schema.GroupVersionResource, namespaces []string) hourlyLoad {
@@ -92,10 +96,12 @@ func measureIdleLoad(f *e2e.Fixture, of library, resources []schema.GroupVersion
 
 	var end time.Time
 	var informers []cache.SharedIndexInformer
-	e2e.InTurn(f, func() { // hundreds of first lists at once would cost the leaders of other tests their Leases
+	func() {
+		startingInformers.Lock()
+		defer startingInformers.Unlock()
 		end = time.Now().Add(*idleDuration)
 		informers = startInformers(f, of, proxy.Config(), resources, namespaces...)
-	})
+	}()
 	firstConnections := proxy.Counts().Connections
 	for ; time.Now().Before(end); time.Sleep(min(time.Second, time.Until(end))) {
 		for _, i := range informers {
