@@ -16,8 +16,8 @@ func (f *Fixture) Must(err error) {
 	}
 }
 
-// Check fails the test, and goes on, if mismatch is not nil. Equal, Contains and NotFound return
-// such errors, and also work as conditions for poll.Eventually.
+// Check marks the test as failed if mismatch is not nil, but does not end the test. Equal, Contains
+// and NotFound return such errors, and also work as conditions for poll.Eventually.
 func (f *Fixture) Check(what string, mismatch error) {
 	f.Helper()
 	if mismatch != nil {

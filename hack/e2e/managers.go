@@ -19,14 +19,14 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// WaitForCanary waits until the metric with these labels says that a watch has delivered a write of the canary, which only a
-// leader makes.
+// WaitForCanary waits until a watch has delivered an update of the canary's Lease, according to the
+// metric with these labels. Only a leader updates that Lease.
 func (f *Fixture) WaitForCanary(metricsAddress, labels string) {
 	f.Helper()
 	metric := "\nsteadwatch_canary_last_observed_timestamp_seconds" + labels + " "
 	poll.Eventually(f, "the canary", func() error {
 		if strings.Contains(f.WaitForResponse("http://"+metricsAddress+"/metrics", metric), metric+"0\n") {
-			return errors.New("got the timestamp 0, want that of an observed write")
+			return errors.New("got the timestamp 0, want the time at which a watch delivered the canary")
 		}
 		return nil
 	})

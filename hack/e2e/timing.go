@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// This file holds what the long tests of faults and of hot loops share. Time on the real clock is
-// their subject, so they sleep and assert upper bounds.
+// This file holds the helpers with which long tests measure time on the real clock.
 
 // TimeUntil returns how long it takes until check returns nil, or the last error once limit has passed. It polls less
 // often than package poll, because dozens of callers wait at once and for minutes.
@@ -22,7 +21,7 @@ func TimeUntil(limit time.Duration, check func() error) (time.Duration, error) {
 	}
 }
 
-// Await is TimeUntil for a step that must succeed, however slowly.
+// Await returns how long it takes until check returns nil. It ends the test after five minutes.
 func Await(t testing.TB, what string, check func() error) time.Duration {
 	t.Helper()
 	took, err := TimeUntil(5*time.Minute, check)
@@ -36,7 +35,7 @@ func Seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds())
 
 func Median[T cmp.Ordered](values []T) T { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
-// IsReady is a check for await.
+// IsReady returns a check for Await that passes once /readyz at this address responds with "ok".
 func IsReady(healthAddress string) func() error {
 	return func() error { return Equal(HTTPGet("http://"+healthAddress+"/readyz"), "ok") }
 }
