@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
@@ -37,6 +38,9 @@ func Output(t testing.TB, command *exec.Cmd) []byte {
 	}
 	return out
 }
+
+// binDir holds the programs that tests build, and the lock files.
+const binDir = "../../../bin/e2e"
 
 // program is a Go program that tests run.
 type program struct {
@@ -90,6 +94,23 @@ func (p *program) build() (file string, err error) {
 		return "", fmt.Errorf("build %s: %w\n%s", name, err, out)
 	}
 	return file, nil
+}
+
+// lock waits for the lock with this name, and takes it. Each package of tests is a process of its
+// own, so the lock is a file.
+func lock(name string) (unlock func(), err error) {
+	if err := os.MkdirAll(binDir, 0o755); err != nil {
+		return nil, err
+	}
+	file, err := os.Create(filepath.Join(binDir, name+".lock"))
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX); err != nil {
+		file.Close()
+		return nil, fmt.Errorf("lock %s: %w", file.Name(), err)
+	}
+	return func() { file.Close() }, nil
 }
 
 // Kustomize builds a kustomization that lies next to a copy of manifests/.
