@@ -17,5 +17,4 @@ names=$(cut -d' ' -f2 <<<"$tests" | paste -sd '|' -)
 
 # Only one package runs at a time. Some long tests assert upper bounds on real time, and others keep
 # two cores busy, so two packages make each other fail. GOGC lowers the CPU time of the API servers.
-# The tests and the controllers that they start inherit it too.
 WHAT="^($directories)\$" EXCEPT= GOGC=400 exec hack/test.sh -race -tags long -timeout 90m -p 1 -run "^($names)\$" "$@"

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -61,7 +62,9 @@ func StartProcess(t testing.TB, binary, namespace, kubeconfig string, env []stri
 		"-v=2",
 	}
 	command := exec.Command(binary, append(defaults, flags...)...)
-	command.Env = append(os.Environ(), env...)
+	// The make targets tune the garbage collector for the control plane. The controller is tested
+	// with Go's defaults, unless env overrides them.
+	command.Env = slices.Concat(os.Environ(), []string{"GOGC=100", "GOMEMLIMIT=off"}, env)
 	command.Stderr, command.SysProcAttr = log, controlplane.ChildAttributes()
 	if err := command.Start(); err != nil {
 		t.Fatal(err)

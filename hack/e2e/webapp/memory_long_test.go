@@ -48,7 +48,7 @@ func TestLargestWebAppsFitTheMemoryLimit(t *testing.T) {
 				f.Must(err)
 			}
 
-			f.Env = []string{fmt.Sprint("GOMEMLIMIT=", limitMiB, "MiB"), "GOGC=100"} // as in the Deployment
+			f.Env = []string{fmt.Sprint("GOMEMLIMIT=", limitMiB, "MiB")} // as in the Deployment
 			p := f.RunBinary(f.ControlPlane.KubeconfigFile(), "--leader-elect=false", "--watch-canary-interval=0")
 			for n := range *largeWebApps {
 				e2e.Await(t, fmt.Sprint("the status of web-", n), func() error {
