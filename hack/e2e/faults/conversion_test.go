@@ -30,8 +30,8 @@ const gadgetSchema = `served: true, schema: {openAPIV3Schema: {type: object}}`
 // One object in another namespace is stored in an old version, and the conversion webhook is dead. The watch cache cannot start,
 // so the API server rejects each watch with a 429, and serves lists from etcd.
 func TestChangesArriveWhileAConversionWebhookIsDown(t *testing.T) {
-	t.Parallel()
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+	t.Parallel()
 	f.Must(f.ControlPlane.Apply(f.Context(), []byte(gadgetCRD+`
   versions: [{name: v1, storage: true, `+gadgetSchema+`}]
 ---

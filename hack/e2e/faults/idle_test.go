@@ -30,7 +30,6 @@ type hourlyLoad struct{ requests, connections int }
 
 // TestIdleLoad counts the requests and new connections of informers whose objects do not change.
 func TestIdleLoad(t *testing.T) {
-	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	kinds := installKinds(f, 20)
 	for _, kind := range kinds {
@@ -54,13 +53,23 @@ func TestIdleLoad(t *testing.T) {
 	}
 	libraries := []library{clientGo, steadwatch}
 
-	rows := make([]string, len(shapes)*len(libraries))
+	var runs []*idleRun
+	for _, shape := range shapes {
+		for _, of := range libraries {
+			runs = append(runs, startIdleRun(f, of, shape.resources, shape.namespaces))
+		}
+	}
+	// Starting hundreds of informers keeps the CPU so busy that the leaders of other tests would
+	// lose their Leases. Therefore, only the waiting runs in parallel with those tests.
+	t.Parallel()
+
+	rows := make([]string, len(runs))
 	var subtests sync.WaitGroup // all at once, whatever -parallel says
 	for n := range rows {
 		shape, of := shapes[n/len(libraries)], libraries[n%len(libraries)]
 		subtests.Go(func() {
 			t.Run(fmt.Sprint(shape.name, "/", of), func(t *testing.T) {
-				got := measureIdleLoad(e2e.NewFixture(t, f.ControlPlane), of, shape.resources, shape.namespaces)
+				got := runs[n].measure(t)
 				rows[n] = fmt.Sprintf("| %s | %s | %d | %d |", shape.name, of, got.requests, got.connections)
 				if of == steadwatch && got.requests > shape.most.requests {
 					t.Errorf("got %d requests an hour, want at most %d", got.requests, shape.most.requests)
@@ -75,41 +84,44 @@ func TestIdleLoad(t *testing.T) {
 	t.Log("\n| idle | informers | requests an hour | new connections an hour |\n| --- | --- | --: | --: |\n" + strings.Join(rows, "\n"))
 }
 
-// startingInformers lets one subtest at a time start its informers. Hundreds of initial lists at
-// once would overload the API server, and the leaders of other tests would lose their Leases.
-var startingInformers sync.Mutex
+// idleRun is a set of running informers behind a proxy that counts their load. The counts leave
+// out the first list and the first watch of each informer, and the connections for those.
+type idleRun struct {
+	informers        []cache.SharedIndexInformer
+	proxy            *faultproxy.Proxy
+	start            time.Time
+	requests         atomic.Int64
+	firstConnections int
+}
 
-// measureIdleLoad counts from the start of the informers, but leaves out their first list, their first watch and the
-// connections for those. It fails the test if an informer reports an error.
-func measureIdleLoad(f *e2e.Fixture, of library, resources []schema.GroupVersionResource, namespaces []string) hourlyLoad {
-	proxy := f.StartProxy(f.ControlPlane.Config())
-	var requests atomic.Int64
+// startIdleRun starts an informer for each resource in each namespace, and waits until all of
+// them have synced.
+func startIdleRun(f *e2e.Fixture, of library, resources []schema.GroupVersionResource, namespaces []string) *idleRun {
+	r := &idleRun{proxy: f.StartProxy(f.ControlPlane.Config()), start: time.Now()}
 	watched := map[string]bool{} // by path, of which each informer has its own
-	proxy.Add(faultproxy.Rule{Match: func(r *http.Request) bool {
-		if watched[r.URL.Path] {
-			requests.Add(1)
+	r.proxy.Add(faultproxy.Rule{Match: func(request *http.Request) bool {
+		if watched[request.URL.Path] {
+			r.requests.Add(1)
 		} else {
-			watched[r.URL.Path] = faultproxy.IsWatch(r)
+			watched[request.URL.Path] = faultproxy.IsWatch(request)
 		}
 		return false
 	}})
+	r.informers = startInformers(f, of, r.proxy.Config(), resources, namespaces...)
+	r.firstConnections = r.proxy.Counts().Connections
+	return r
+}
 
-	var end time.Time
-	var informers []cache.SharedIndexInformer
-	func() {
-		startingInformers.Lock()
-		defer startingInformers.Unlock()
-		end = time.Now().Add(*idleDuration)
-		informers = startInformers(f, of, proxy.Config(), resources, namespaces...)
-	}()
-	firstConnections := proxy.Counts().Connections
-	for ; time.Now().Before(end); time.Sleep(min(time.Second, time.Until(end))) {
-		for _, i := range informers {
-			if got := reportedError(i); got != "" && !f.Failed() {
-				f.Errorf("the informer for %s reports %q, want no error", i, got)
+// measure waits until the informers have run for idleDuration, and returns their load since they
+// started. It fails the test if an informer reports an error in the meantime.
+func (r *idleRun) measure(t *testing.T) hourlyLoad {
+	for end := r.start.Add(*idleDuration); time.Now().Before(end); time.Sleep(min(time.Second, time.Until(end))) {
+		for _, i := range r.informers {
+			if got := reportedError(i); got != "" && !t.Failed() {
+				t.Errorf("the informer for %s reports %q, want no error", i, got)
 			}
 		}
 	}
-	hourly := func(count int) int { return int(float64(count) / idleDuration.Hours()) }
-	return hourlyLoad{hourly(int(requests.Load())), hourly(proxy.Counts().Connections - firstConnections)}
+	hourly := func(count int) int { return int(float64(count) / time.Since(r.start).Hours()) }
+	return hourlyLoad{hourly(int(r.requests.Load())), hourly(r.proxy.Counts().Connections - r.firstConnections)}
 }

@@ -31,9 +31,9 @@ type silentWatches struct {
 
 // TestSilence measures how long a change takes to reach one of 20 informers when watches go silent. There is no canary.
 func TestSilence(t *testing.T) {
-	t.Parallel()
 	control := e2e.SharedControlPlane(t)
 	resources := installKinds(e2e.NewFixture(t, control), 20)
+	t.Parallel()
 	faults := []silentWatches{
 		{"one watch", faultproxy.Rule{URL: "/" + resources[0].Resource + "?", Open: true, Freeze: true}, 1, 35 * time.Second},
 		{"all watches, new ones too", faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true}, len(resources), 65 * time.Second},
