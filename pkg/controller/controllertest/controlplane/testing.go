@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -15,13 +16,21 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
+// starting is a semaphore for the control planes that ForTest is starting. An API server needs a
+// whole core while it starts. If many start at once on a busy machine, they all time out.
+var starting = make(chan struct{}, runtime.GOMAXPROCS(0))
+
 // ForTest starts a control plane for one test. The test is skipped if there are
 // no binaries, or fails if the environment has CI=true. It also fails if one of
 // the processes ends by itself.
+//
+// Parallel tests start at most GOMAXPROCS control planes at a time. The others wait for their turn.
 func ForTest(t testing.TB, config Config) *ControlPlane {
 	t.Helper()
 	skipIfShort(t)
+	starting <- struct{}{}
 	c, err := Start(t.Context(), config)
+	<-starting
 	requireBinaries(t, err)
 	t.Cleanup(func() {
 		if err := c.Err(); err != nil {
