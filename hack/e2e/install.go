@@ -87,12 +87,13 @@ func (f *Fixture) Install(resource, component string) {
 	f.Must(f.ControlPlane.Apply(f.Context(), Kustomize(f.T, fmt.Sprintf("{resources: [%s], components: [%s]}", resource, component))))
 }
 
-// RunInstalled runs the binary as the named Deployment would.
-func (f *Fixture) RunInstalled(name string) *Process {
+// RunInstalled runs the binary as the named Deployment would, with any extra flags.
+func (f *Fixture) RunInstalled(name string, extraFlags ...string) *Process {
 	f.Helper()
 	f.WaitForAuthorizer()
 	flags := []string{"--namespaces=", "--leader-election-namespace=steadwatch-system", "--watch-canary-interval=1s"}
-	return f.RunBinary(f.KubeconfigOf(f.InstalledCredentials(name)), append(flags, f.InstalledPod(name).Containers[0].Args...)...)
+	flags = append(flags, f.InstalledPod(name).Containers[0].Args...)
+	return f.RunBinary(f.KubeconfigOf(f.InstalledCredentials(name)), append(flags, extraFlags...)...)
 }
 
 // InstalledPod returns the pod of a Deployment of the manifests.

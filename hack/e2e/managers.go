@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -18,6 +19,10 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
+
+// LongLease is a flag for the controller in a test that loads its API server heavily and needs no
+// failover. On a busy machine, a leader with the default Lease of 15 seconds would lose it and exit.
+const LongLease = "--leader-elect-lease-duration=90s"
 
 // WaitForCanary waits until a watch has delivered an update of the canary's Lease, according to the
 // metric with these labels. Only a leader updates that Lease.
@@ -39,6 +44,7 @@ func (f *Fixture) RunNamespaceManager(name string) string {
 	o := manager.NewOptions(name, new(flag.FlagSet))
 	o.Config, o.LeaderElectionNamespace = f.ControlPlane.Config(), f.Namespace
 	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", FreeAddress(f), FreeAddress(f)
+	o.LeaseDuration = 90 * time.Second // See LongLease.
 	m, err := manager.New(o)
 	f.Must(err)
 	namespaces := corev1.SchemeGroupVersion.WithResource("namespaces")
