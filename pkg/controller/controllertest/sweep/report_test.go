@@ -174,6 +174,10 @@ func TestStepDeletesAChildWithAGeneratedName(t *testing.T) {
 		meta := metav1.ObjectMeta{Name: spec.Annotations["child"], Labels: map[string]string{"role": "child"}}
 		if meta.Name != "" {
 			defer c.queue.AddAfter("spec", shortTimeout/20) // The toy does not watch Secrets.
+			// Poll with a GET, because a rejected POST would appear at a random place in the trace.
+			if _, err := c.secrets.Get(c.ctx, meta.Name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+				return err
+			}
 			return c.ensureSecret(meta)
 		}
 		meta.GenerateName = "web-"
