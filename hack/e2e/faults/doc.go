@@ -1,5 +1,5 @@
 // Package faults holds the long tests of outages, silent watches and failovers. They all have the
 // build tag "long", and assert upper bounds on real time. The tests that mostly wait run in parallel.
-// A test that keeps the CPU busy would make them fail, so it does not call t.Parallel. If only
-// the setup of a test is busy, the test calls t.Parallel after the setup.
+// A test that keeps the CPU busy would make them fail, so it does not call t.Parallel. A test
+// that needs much CPU only for its setup calls t.Parallel after the setup.
 package faults

@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"math"
@@ -28,6 +29,14 @@ var idleDuration = flag.Duration("idle", 11*time.Minute, "for how long TestIdleL
 // hourlyLoad is what informers ask of the API server in an hour.
 type hourlyLoad struct{ requests, connections int }
 
+// idleShape lists what the informers of one test case watch, and the most load that they may cause.
+type idleShape struct {
+	name       string
+	resources  []schema.GroupVersionResource
+	namespaces []string
+	most       hourlyLoad
+}
+
 // TestIdleLoad counts the requests and new connections of informers whose objects do not change.
 func TestIdleLoad(t *testing.T) {
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -41,87 +50,91 @@ func TestIdleLoad(t *testing.T) {
 		namespaces = append(namespaces, fmt.Sprint(f.Namespace, "-", len(namespaces))) // a watch does not need them to exist
 	}
 	events := []schema.GroupVersionResource{corev1.SchemeGroupVersion.WithResource("events")} // without a watch cache, so no bookmarks
-	shapes := []struct {
-		name       string
-		resources  []schema.GroupVersionResource
-		namespaces []string
-		most       hourlyLoad
-	}{
+	shapes := []idleShape{
 		{"20 kinds", kinds, namespaces[:1], hourlyLoad{requests: 3_600, connections: math.MaxInt}},
 		{"1 kind in 200 namespaces", kinds[:1], namespaces, hourlyLoad{requests: 15_000, connections: math.MaxInt}},
 		{"Events in 20 namespaces", events, namespaces[:20], hourlyLoad{requests: math.MaxInt, connections: 99}},
 	}
-	libraries := []library{clientGo, steadwatch}
-
-	var runs []*idleRun
+	var meters []*loadMeter
+	var measuring sync.WaitGroup
+	t.Cleanup(measuring.Wait)
 	for _, shape := range shapes {
-		for _, of := range libraries {
-			runs = append(runs, startIdleRun(f, of, shape.resources, shape.namespaces))
+		for _, of := range []library{clientGo, steadwatch} {
+			m := &loadMeter{shape: shape, library: of}
+			m.start(f)
+			measuring.Go(func() { m.load, m.err = m.measure(t.Context()) })
+			meters = append(meters, m)
 		}
 	}
-	// Starting hundreds of informers keeps the CPU so busy that the leaders of other tests would
-	// lose their Leases. Therefore, only the waiting runs in parallel with those tests.
+	// Starting hundreds of informers uses so much CPU that the leaders of other tests would lose
+	// their Leases. Therefore, this test calls t.Parallel only after all informers have synced.
 	t.Parallel()
+	measuring.Wait()
 
-	rows := make([]string, len(runs))
-	var subtests sync.WaitGroup // all at once, whatever -parallel says
-	for n := range rows {
-		shape, of := shapes[n/len(libraries)], libraries[n%len(libraries)]
-		subtests.Go(func() {
-			t.Run(fmt.Sprint(shape.name, "/", of), func(t *testing.T) {
-				got := runs[n].measure(t)
-				rows[n] = fmt.Sprintf("| %s | %s | %d | %d |", shape.name, of, got.requests, got.connections)
-				if of == steadwatch && got.requests > shape.most.requests {
-					t.Errorf("got %d requests an hour, want at most %d", got.requests, shape.most.requests)
-				}
-				if of == steadwatch && got.connections > shape.most.connections {
-					t.Errorf("got %d new connections an hour, want at most %d", got.connections, shape.most.connections)
-				}
-			})
+	var rows []string
+	for _, m := range meters {
+		got, most := m.load, m.shape.most
+		rows = append(rows, fmt.Sprintf("| %s | %s | %d | %d |", m.shape.name, m.library, got.requests, got.connections))
+		t.Run(fmt.Sprint(m.shape.name, "/", m.library), func(t *testing.T) {
+			if m.err != nil {
+				t.Fatal(m.err)
+			}
+			if m.library == steadwatch && got.requests > most.requests {
+				t.Errorf("got %d requests an hour, want at most %d", got.requests, most.requests)
+			}
+			if m.library == steadwatch && got.connections > most.connections {
+				t.Errorf("got %d new connections an hour, want at most %d", got.connections, most.connections)
+			}
 		})
 	}
-	subtests.Wait()
 	t.Log("\n| idle | informers | requests an hour | new connections an hour |\n| --- | --- | --: | --: |\n" + strings.Join(rows, "\n"))
 }
 
-// idleRun is a set of running informers behind a proxy that counts their load. The counts leave
-// out the first list and the first watch of each informer, and the connections for those.
-type idleRun struct {
-	informers        []cache.SharedIndexInformer
-	proxy            *faultproxy.Proxy
-	start            time.Time
-	requests         atomic.Int64
-	firstConnections int
+// loadMeter counts the requests and connections of a set of informers, by means of a proxy. It does
+// not count the first list and the first watch of each informer, or the connections that they open.
+type loadMeter struct {
+	shape   idleShape
+	library library
+
+	informers          []cache.SharedIndexInformer
+	proxy              *faultproxy.Proxy
+	end                time.Time
+	requests           atomic.Int64
+	initialConnections int
+
+	// The results of measure.
+	load hourlyLoad
+	err  error
 }
 
-// startIdleRun starts an informer for each resource in each namespace, and waits until all of
-// them have synced.
-func startIdleRun(f *e2e.Fixture, of library, resources []schema.GroupVersionResource, namespaces []string) *idleRun {
-	r := &idleRun{proxy: f.StartProxy(f.ControlPlane.Config()), start: time.Now()}
+// start starts an informer for each resource in each namespace, and waits until all informers have
+// synced.
+func (m *loadMeter) start(f *e2e.Fixture) {
+	m.proxy = f.StartProxy(f.ControlPlane.Config())
 	watched := map[string]bool{} // by path, of which each informer has its own
-	r.proxy.Add(faultproxy.Rule{Match: func(request *http.Request) bool {
-		if watched[request.URL.Path] {
-			r.requests.Add(1)
+	m.proxy.Add(faultproxy.Rule{Match: func(r *http.Request) bool {
+		if watched[r.URL.Path] {
+			m.requests.Add(1)
 		} else {
-			watched[request.URL.Path] = faultproxy.IsWatch(request)
+			watched[r.URL.Path] = faultproxy.IsWatch(r)
 		}
 		return false
 	}})
-	r.informers = startInformers(f, of, r.proxy.Config(), resources, namespaces...)
-	r.firstConnections = r.proxy.Counts().Connections
-	return r
+	m.end = time.Now().Add(*idleDuration)
+	m.informers = startInformers(f, m.library, m.proxy.Config(), m.shape.resources, m.shape.namespaces...)
+	m.initialConnections = m.proxy.Counts().Connections
 }
 
-// measure waits until the informers have run for idleDuration, and returns their load since they
-// started. It fails the test if an informer reports an error in the meantime.
-func (r *idleRun) measure(t *testing.T) hourlyLoad {
-	for end := r.start.Add(*idleDuration); time.Now().Before(end); time.Sleep(min(time.Second, time.Until(end))) {
-		for _, i := range r.informers {
-			if got := reportedError(i); got != "" && !t.Failed() {
-				t.Errorf("the informer for %s reports %q, want no error", i, got)
+// measure waits until the informers have run for idleDuration, and returns their load. It returns
+// an error as soon as an informer reports one.
+func (m *loadMeter) measure(ctx context.Context) (hourlyLoad, error) {
+	for ; ctx.Err() == nil && time.Now().Before(m.end); sleep(ctx, min(time.Second, time.Until(m.end))) {
+		for _, i := range m.informers {
+			if got := reportedError(i); got != "" {
+				return hourlyLoad{}, fmt.Errorf("the informer for %s reports %q, want no error", i, got)
 			}
 		}
 	}
-	hourly := func(count int) int { return int(float64(count) / time.Since(r.start).Hours()) }
-	return hourlyLoad{hourly(int(r.requests.Load())), hourly(r.proxy.Counts().Connections - r.firstConnections)}
+	hourly := func(count int) int { return int(float64(count) / idleDuration.Hours()) }
+	return hourlyLoad{hourly(int(m.requests.Load())), hourly(m.proxy.Counts().Connections - m.initialConnections)}, ctx.Err()
 }
