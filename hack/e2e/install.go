@@ -87,7 +87,8 @@ func (f *Fixture) Install(resource, component string) {
 	f.Must(f.ControlPlane.Apply(f.Context(), Kustomize(f.T, fmt.Sprintf("{resources: [%s], components: [%s]}", resource, component))))
 }
 
-// RunInstalled runs the binary as the named Deployment would, with any extra flags.
+// RunInstalled runs the binary as the named Deployment would, and appends extraFlags to the
+// arguments of the Deployment.
 func (f *Fixture) RunInstalled(name string, extraFlags ...string) *Process {
 	f.Helper()
 	f.WaitForAuthorizer()

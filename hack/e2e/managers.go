@@ -20,9 +20,13 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// LongLease is a flag for the controller in a test that loads its API server heavily and needs no
-// failover. On a busy machine, a leader with the default Lease of 15 seconds would lose it and exit.
-const LongLease = "--leader-elect-lease-duration=90s"
+// longLeaseDuration lets a leader keep its Lease while the API server responds slowly. With the
+// default of 15 seconds, a leader on a busy machine can lose its Lease and exit.
+const longLeaseDuration = 90 * time.Second
+
+// LongLeaseFlag sets the controller's lease duration to longLeaseDuration. Use it in tests that put
+// a heavy load on the API server and do not wait for a failover.
+var LongLeaseFlag = "--leader-elect-lease-duration=" + longLeaseDuration.String()
 
 // WaitForCanary waits until a watch has delivered an update of the canary's Lease, according to the
 // metric with these labels. Only a leader updates that Lease.
@@ -44,7 +48,7 @@ func (f *Fixture) RunNamespaceManager(name string) string {
 	o := manager.NewOptions(name, new(flag.FlagSet))
 	o.Config, o.LeaderElectionNamespace = f.ControlPlane.Config(), f.Namespace
 	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", FreeAddress(f), FreeAddress(f)
-	o.LeaseDuration = 90 * time.Second // See LongLease.
+	o.LeaseDuration = longLeaseDuration
 	m, err := manager.New(o)
 	f.Must(err)
 	namespaces := corev1.SchemeGroupVersion.WithResource("namespaces")

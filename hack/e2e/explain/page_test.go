@@ -33,7 +33,7 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := e2e.NewFixture(t, control)
-	p := f.RunBinary(control.KubeconfigFile(), "--namespaces=", e2e.LongLease)
+	p := f.RunBinary(control.KubeconfigFile(), "--namespaces=", e2e.LongLeaseFlag)
 	arrange(f)
 	page := "http://" + p.DebugAddress + "/"
 	b.show(1360, 850, "light")

@@ -31,8 +31,9 @@ global: {scrape_interval: 2s}
 scrape_configs:
 - {job_name: steadwatch, static_configs: [{targets: [%q, %q, %q]}]}
 - {job_name: tenants, static_configs: [{targets: [%q]}]}`,
-		f.RunInstalled("steadwatch", e2e.LongLease).MetricsAddress, f.RunInstalled("steadwatch", e2e.LongLease).MetricsAddress,
-		f.RunBinary(f.ControlPlane.KubeconfigFile(), "--shard=blue", e2e.LongLease).MetricsAddress, f.RunNamespaceManager("tenants")))
+		f.RunInstalled("steadwatch", e2e.LongLeaseFlag).MetricsAddress, f.RunInstalled("steadwatch", e2e.LongLeaseFlag).MetricsAddress,
+		f.RunBinary(f.ControlPlane.KubeconfigFile(), "--shard=blue", e2e.LongLeaseFlag).MetricsAddress,
+		f.RunNamespaceManager("tenants")))
 
 	f.ApplyWebApp("blocked", "steadwatch.tejo.dev/shard: blue", "configRef: missing")
 	f.ApplyWebApp("stray", "steadwatch.tejo.dev/shard: green", "")
