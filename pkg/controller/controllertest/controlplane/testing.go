@@ -16,21 +16,22 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// starting is a semaphore for the control planes that ForTest is starting. An API server needs a
-// whole core while it starts. If many start at once on a busy machine, they all time out.
-var starting = make(chan struct{}, runtime.GOMAXPROCS(0))
+// startSemaphore limits how many control planes ForTest starts at a time. Starting an API server
+// takes several seconds of CPU, so if many start at once on a busy machine, they can all time out.
+var startSemaphore = make(chan struct{}, runtime.GOMAXPROCS(0))
 
 // ForTest starts a control plane for one test. The test is skipped if there are
 // no binaries, or fails if the environment has CI=true. It also fails if one of
 // the processes ends by itself.
 //
-// Parallel tests start at most GOMAXPROCS control planes at a time. The others wait for their turn.
+// ForTest starts at most GOMAXPROCS control planes at a time. Further calls block until one of
+// those starts has finished.
 func ForTest(t testing.TB, config Config) *ControlPlane {
 	t.Helper()
 	skipIfShort(t)
-	starting <- struct{}{}
+	startSemaphore <- struct{}{}
 	c, err := Start(t.Context(), config)
-	<-starting
+	<-startSemaphore
 	requireBinaries(t, err)
 	t.Cleanup(func() {
 		if err := c.Err(); err != nil {
