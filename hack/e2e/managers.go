@@ -53,7 +53,7 @@ func (f *Fixture) RunNamespaceManager(name string) string {
 	f.Must(err)
 	namespaces := corev1.SchemeGroupVersion.WithResource("namespaces")
 	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
-		primary := shared.ClusterScoped[*corev1.Namespace](scope, namespaces, informer.Options{})
+		primary := shared.ClusterWide[*corev1.Namespace](scope, namespaces, informer.Options{})
 		primary.AddEventHandler(q.EnqueueSelf())
 		return primary, func(context.Context, cache.ObjectName) (controller.Result, error) {
 			return controller.Result{}, controller.TerminalError(errors.New("the tenant has no budget"))

@@ -47,7 +47,7 @@ func TestReadYourWrites(t *testing.T) {
 	partial := shared.Namespaced[*metav1.PartialObjectMetadata](scope, e2e.ConfigMapResource, stripped)
 	routes := shared.Namespaced[*networking.ApplicationRoute](scope, applicationroute.Resource, informer.Options{})
 	namespaceResource := corev1.SchemeGroupVersion.WithResource("namespaces")
-	namespaces := shared.ClusterScoped[*corev1.Namespace](scope, namespaceResource, informer.Options{})
+	namespaces := shared.ClusterWide[*corev1.Namespace](scope, namespaceResource, informer.Options{})
 	factory.Start(ctx)
 	informer.WaitForCacheSync(ctx, factory.Informers()...)
 

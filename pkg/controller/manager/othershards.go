@@ -26,7 +26,7 @@ func watchOtherShards(primary Primary, shard string) []*informer.Informer {
 		Transform:     keepShardLabel,
 	}
 	if primary.Informers()[0].Namespace() == metav1.NamespaceAll {
-		return shared.ClusterScoped[*metav1.PartialObjectMetadata](primary.Scope(), primary.Resource(), o).Informers()
+		return shared.ClusterWide[*metav1.PartialObjectMetadata](primary.Scope(), primary.Resource(), o).Informers()
 	}
 	return shared.Namespaced[*metav1.PartialObjectMetadata](primary.Scope(), primary.Resource(), o).Informers()
 }
