@@ -26,9 +26,9 @@ func TestExcerptsMatchTheExamples(t *testing.T) {
 }
 
 // The lines that the guide for adopters adds, or shows as context, must be quoted from operators that are tested.
-func TestDiffsMatchTheAdoptingOperators(t *testing.T) {
-	source := read(t, "../hack/e2e/adopt/operators_test.go")
-	diffs := regexp.MustCompile("(?s)```diff(\n.*?)```").FindAllStringSubmatch(read(t, "adopt.md"), -1)
+func TestDiffsMatchTheMigratedOperators(t *testing.T) {
+	source := read(t, "../hack/e2e/migrate/operators_test.go")
+	diffs := regexp.MustCompile("(?s)```diff(\n.*?)```").FindAllStringSubmatch(read(t, "migrate.md"), -1)
 	if len(diffs) != 3 {
 		t.Errorf("got %d diffs, want one for each of three kinds of operators", len(diffs))
 	}
@@ -40,13 +40,13 @@ func TestDiffsMatchTheAdoptingOperators(t *testing.T) {
 	}
 }
 
-func TestSectionsOfTheGuideForAdoptersQuoteTheirTests(t *testing.T) {
+func TestSectionsOfTheMigrationGuideQuoteTheirTests(t *testing.T) {
 	for heading, file := range map[string]string{
 		"The fair queue under controller-runtime": "queue_test.go",
 		"Read your own writes":                    "writes_test.go",
 	} {
-		source := read(t, "../hack/e2e/adopt/"+file)
-		_, section, _ := strings.Cut(read(t, "adopt.md"), "\n### "+heading+"\n")
+		source := read(t, "../hack/e2e/migrate/"+file)
+		_, section, _ := strings.Cut(read(t, "migrate.md"), "\n### "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n#")
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(section, -1)
 		if len(blocks) == 0 {

@@ -20,8 +20,8 @@ rm -rf generated manifests/crd
 "$TOOLS/lister-gen" --output-dir generated/listers --output-pkg "$module/generated/listers" "$api"
 "$TOOLS/controller-gen" crd paths=./apis/... output:crd:dir=manifests/crd
 
-# Only the example in adopt/ needs generated informers. A new controller does not.
-[ -d adopt ] || exit 0
+# Only the example in migrate/ needs generated informers. A new controller does not.
+[ -d migrate ] || exit 0
 "$TOOLS/informer-gen" --output-dir generated/informers --output-pkg "$module/generated/informers" \
   --versioned-clientset-package "$module/generated/clientset/versioned" \
   --listers-package "$module/generated/listers" "$api"

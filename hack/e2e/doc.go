@@ -1,7 +1,7 @@
 // Package e2e holds the fixtures of the end-to-end tests, which run on a real etcd and
 // kube-apiserver. The tests are in its subdirectories, one for each subject:
 //
-//	adopt             operators on controller-runtime or a generated factory that adopt the library
+//	migrate           operators on controller-runtime or a generated factory that adopt the library
 //	applicationroute  the ApplicationRoute controller
 //	controller        the queue, its event handlers, and the detection of hot loops
 //	docs              the links of the docs, and the template for a new controller

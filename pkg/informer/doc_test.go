@@ -17,7 +17,7 @@ var listedFile = regexp.MustCompile(`(?m)^\t(\w+\.go) `)
 
 // A reader who follows the order of a package comment never meets a name that is declared further on.
 func TestFilesUseEachOtherInTheDocumentedOrder(t *testing.T) {
-	for _, dir := range []string{".", "shared", "adopt", "../controller/manager", "../controller/child"} {
+	for _, dir := range []string{".", "shared", "adapter", "../controller/manager", "../controller/child"} {
 		positions, files := token.NewFileSet(), map[string]*ast.File{}
 		paths, _ := filepath.Glob(filepath.Join(dir, "*.go")) // the pattern is valid
 		var all []*ast.File

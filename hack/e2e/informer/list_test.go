@@ -31,7 +31,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/informer/adopt"
+	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 )
 
 // freeForm is a Go type for the loose CRD of ApplicationRoutes, with fields whose decoding can be made expensive.
@@ -249,7 +249,7 @@ func testShardSelector(f *e2e.Fixture, serverFilters bool) {
 }
 
 // The namespace and the selector of a generated factory apply to our informers too. A cluster-scoped kind ignores the namespace.
-func TestIntoAFactoryForOneNamespaceAndLabel(t *testing.T) {
+func TestRegisterWithAFactoryForOneNamespaceAndLabel(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	f.CreateLabeledConfigMaps(1, map[string]string{"test": f.Namespace})
@@ -261,8 +261,8 @@ func TestIntoAFactoryForOneNamespaceAndLabel(t *testing.T) {
 	factory := informers.NewSharedInformerFactoryWithOptions(f.Kube, 0, informers.WithNamespace(f.Namespace),
 		informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.LabelSelector = "test=" + f.Namespace }))
 
-	f.Must(adopt.Into(factory, f.ControlPlane.Config(), &corev1.ConfigMap{}, e2e.ConfigMapResource, informer.Options{}))
-	f.Must(adopt.Into(factory, f.ControlPlane.Config(), &corev1.Namespace{}, corev1.SchemeGroupVersion.WithResource("namespaces"),
+	f.Must(adapter.Register(factory, f.ControlPlane.Config(), &corev1.ConfigMap{}, e2e.ConfigMapResource, informer.Options{}))
+	f.Must(adapter.Register(factory, f.ControlPlane.Config(), &corev1.Namespace{}, corev1.SchemeGroupVersion.WithResource("namespaces"),
 		informer.Options{Namespace: f.Namespace}))
 	factory.Start(t.Context().Done())
 
@@ -291,8 +291,8 @@ func TestGeneratedFactory(t *testing.T) {
 		factory := informers.NewSharedInformerFactoryWithOptions(f.Kube, 0, options...)
 		prepare(factory)
 		lister := factory.Core().V1().ConfigMaps().Lister()
-		if adopt.Into(factory, config, &corev1.ConfigMap{}, e2e.ConfigMapResource, o) == nil {
-			t.Error("Into succeeds after Lister was called, want an error")
+		if adapter.Register(factory, config, &corev1.ConfigMap{}, e2e.ConfigMapResource, o) == nil {
+			t.Error("Register succeeds after Lister was called, want an error")
 		}
 		factory.Start(t.Context().Done())
 		factory.WaitForCacheSync(t.Context().Done())
@@ -309,15 +309,15 @@ func TestGeneratedFactory(t *testing.T) {
 		return e2e.Equal(len(list.Items), 1)
 	})
 	want := read(func(informers.SharedInformerFactory) {})
-	into := read(func(factory informers.SharedInformerFactory) {
-		f.Must(adopt.Into(factory, config, &corev1.ConfigMap{}, e2e.ConfigMapResource, o))
+	registered := read(func(factory informers.SharedInformerFactory) {
+		f.Must(adapter.Register(factory, config, &corev1.ConfigMap{}, e2e.ConfigMapResource, o))
 	})
 	informerFor := read(func(factory informers.SharedInformerFactory) {
 		i, err := informer.New[*corev1.ConfigMap](config, e2e.ConfigMapResource, o)
 		f.Must(err)
 		factory.InformerFor(&corev1.ConfigMap{}, func(kubernetes.Interface, time.Duration) cache.SharedIndexInformer { return i })
 	})
-	for name, got := range map[string]*corev1.ConfigMap{"Into": into, "InformerFor": informerFor} {
+	for name, got := range map[string]*corev1.ConfigMap{"Register": registered, "InformerFor": informerFor} {
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("with %s the lister returns %v, want %v", name, got, want)
 		}

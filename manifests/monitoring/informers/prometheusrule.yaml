@@ -1,4 +1,4 @@
-# Alerts for an operator that uses Steadwatch's informers without its manager: see docs/adopt.md.
+# Alerts for an operator that uses Steadwatch's informers without its manager: see docs/migrate.md.
 #   kubectl apply -n NAMESPACE -f manifests/monitoring/informers/prometheusrule.yaml
 # A Prometheus without prometheus-operator takes the spec alone as a rule file:
 #   sed '1,/^spec:/d; s/^  //' manifests/monitoring/informers/prometheusrule.yaml > steadwatch-informer-rules.yaml

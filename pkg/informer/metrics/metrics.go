@@ -3,7 +3,7 @@
 //	monitor := &informer.Monitor{} // pass it to each informer as Options.Monitor
 //	prometheus.MustRegister(metrics.NewCollector(monitor))
 //
-// docs/adopt.md lists the metrics, and manifests/monitoring/informers has alerts for them. For another metrics library, read
+// docs/migrate.md lists the metrics, and manifests/monitoring/informers has alerts for them. For another metrics library, read
 // Informer.Status of each of Monitor.Informers, as this package does.
 //
 // # Limits

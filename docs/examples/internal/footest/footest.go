@@ -1,4 +1,4 @@
-// Package footest is the test of the example adopt.
+// Package footest is the test of the example migrate.
 package footest
 
 import (

@@ -1,4 +1,4 @@
-package adopt
+package adapter
 
 import (
 	"strings"
@@ -16,7 +16,7 @@ import (
 
 var configMaps = corev1.SchemeGroupVersion.WithResource("configmaps")
 
-func TestIntoNeverCachesMoreThanTheFactoryWould(t *testing.T) {
+func TestRegisterNeverCachesMoreThanTheFactoryWould(t *testing.T) {
 	type scope struct{ Namespace, Labels, Fields string }
 	tests := []struct {
 		name          string
@@ -51,7 +51,7 @@ func TestIntoNeverCachesMoreThanTheFactoryWould(t *testing.T) {
 				}))
 			o := informer.Options{Namespace: test.into.Namespace, LabelSelector: test.into.Labels, FieldSelector: test.into.Fields}
 
-			err := Into(factory, &rest.Config{}, test.example, configMaps, o) // which resource does not matter here
+			err := Register(factory, &rest.Config{}, test.example, configMaps, o) // which resource does not matter here
 
 			if test.wantErr != "" || err != nil {
 				if err == nil || test.wantErr == "" || !strings.Contains(err.Error(), test.wantErr) {
@@ -67,7 +67,7 @@ func TestIntoNeverCachesMoreThanTheFactoryWould(t *testing.T) {
 	}
 }
 
-func TestIntoFailsIfItCannotTakeOverTheScope(t *testing.T) {
+func TestRegisterFailsIfItCannotTakeOverTheScope(t *testing.T) {
 	type wrapper struct {
 		informers.SharedInformerFactory
 	}
@@ -75,11 +75,11 @@ func TestIntoFailsIfItCannotTakeOverTheScope(t *testing.T) {
 		o.ShardSelector = "shardRange(object.metadata.uid, '0x0', '0x8')"
 	})
 	for want, factory := range map[string]informers.SharedInformerFactory{
-		"selectors of a adopt.wrapper are unknown":  wrapper{informers.NewSharedInformerFactory(nil, 0)},
-		"selectors of a *adopt.wrapper are unknown": &wrapper{informers.NewSharedInformerFactory(nil, 0)},
-		"repeat it as Options.ShardSelector":        informers.NewSharedInformerFactoryWithOptions(nil, 0, sharded),
+		"selectors of a adapter.wrapper are unknown":  wrapper{informers.NewSharedInformerFactory(nil, 0)},
+		"selectors of a *adapter.wrapper are unknown": &wrapper{informers.NewSharedInformerFactory(nil, 0)},
+		"repeat it as Options.ShardSelector":          informers.NewSharedInformerFactoryWithOptions(nil, 0, sharded),
 	} {
-		err := Into(factory, &rest.Config{}, &corev1.ConfigMap{}, configMaps, informer.Options{})
+		err := Register(factory, &rest.Config{}, &corev1.ConfigMap{}, configMaps, informer.Options{})
 
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want one with %q", err, want)
@@ -87,7 +87,7 @@ func TestIntoFailsIfItCannotTakeOverTheScope(t *testing.T) {
 	}
 }
 
-func TestIntoKeepsTheResyncPeriodOfTheFactory(t *testing.T) {
+func TestRegisterKeepsTheResyncPeriodOfTheFactory(t *testing.T) {
 	factory := informers.NewSharedInformerFactoryWithOptions(nil, time.Hour,
 		informers.WithCustomResyncConfig(map[metav1.Object]time.Duration{&corev1.Pod{}: time.Minute, &corev1.Node{}: 0}))
 	for _, test := range []struct {

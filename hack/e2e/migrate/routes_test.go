@@ -1,4 +1,4 @@
-package adopt
+package migrate
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/informer/adopt"
+	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 )
 
 // This file runs an operator on controller-runtime twice: with Steadwatch's informers, and without.
@@ -153,7 +153,7 @@ func TestUndecodableObjectStopsOnlyItself(t *testing.T) {
 			}
 		},
 	})
-	newInformer := adopt.NewInformerFunc(f.config, informer.Options{NotifyUndecodable: true})
+	newInformer := adapter.NewInformerFunc(f.config, informer.Options{NotifyUndecodable: true})
 	ours := startRouteOperator(t, f.config, cache.Options{NewInformer: newInformer})
 
 	ours.waitUntilRead(f.key("good"), "5s")

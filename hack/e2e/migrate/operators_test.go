@@ -1,7 +1,7 @@
-// docs/adopt.md quotes this file, in which an operator of each of three kinds adopts the informers.
+// docs/migrate.md quotes this file, in which an operator of each of three kinds adopts the informers.
 // The variables at the start of each function exist so that the quoted lines read as they would in an operator's main.
 
-package adopt
+package migrate
 
 import (
 	"context"
@@ -24,7 +24,7 @@ import (
 	listers "example.com/platform/generated/listers/example/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/informer/adopt"
+	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 	informermetrics "github.com/steadwatch/steadwatch/pkg/informer/metrics"
 )
 
@@ -67,7 +67,7 @@ func withControllerRuntime(e environment) (operator, error) {
 
 	monitor := &informer.Monitor{EventSource: "my-operator"}
 	registry.MustRegister(informermetrics.NewCollector(monitor))
-	options.Cache.NewInformer = adopt.NewInformerFunc(config, informer.Options{Monitor: monitor})
+	options.Cache.NewInformer = adapter.NewInformerFunc(config, informer.Options{Monitor: monitor})
 	manager, err := ctrl.NewManager(config, options)
 	if err != nil {
 		return operator{}, err
@@ -91,7 +91,7 @@ func withGeneratedFactory(e environment) (operator, error) {
 	factory := externalversions.NewSharedInformerFactoryWithOptions(client, time.Hour, externalversions.WithNamespace(namespace))
 	monitor := &informer.Monitor{EventSource: "my-operator"}
 	registry.MustRegister(informermetrics.NewCollector(monitor))
-	err := adopt.Into(factory, config, &api.Foo{}, fooResource, informer.Options{Monitor: monitor})
+	err := adapter.Register(factory, config, &api.Foo{}, fooResource, informer.Options{Monitor: monitor})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 //go:build long
 
-package adopt
+package migrate
 
 import (
 	"net/http"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/informer/adopt"
+	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 )
 
 // A watch goes silent on a connection that still responds to pings. Plain controller-runtime never notices.
@@ -25,7 +25,7 @@ func TestSilentWatchIsReopened(t *testing.T) {
 	ownConnection := proxy.Config()
 	ownConnection.Proxy = http.ProxyFromEnvironment // client-go shares connections otherwise
 	plain := startRouteOperator(t, ownConnection, options)
-	options.NewInformer = adopt.NewInformerFunc(proxy.Config(), informer.Options{})
+	options.NewInformer = adapter.NewInformerFunc(proxy.Config(), informer.Options{})
 	ours := startRouteOperator(t, proxy.Config(), options)
 
 	// Only an open watch can deliver a change that follows the list.

@@ -1,5 +1,5 @@
-// Command adopt is an ordinary client-go controller with a generated SharedInformerFactory. It prints every change of
-// a Foo. Its only use of Steadwatch is the call of adopt.Into.
+// Command migrate is an ordinary client-go controller with a generated SharedInformerFactory. It prints every change of
+// a Foo. Its only use of Steadwatch is the call of adapter.Register.
 package main
 
 import (
@@ -18,7 +18,7 @@ import (
 	"example.com/platform/generated/clientset/versioned"
 	"example.com/platform/generated/informers/externalversions"
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/informer/adopt"
+	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 )
 
 var fooResource = api.SchemeGroupVersion.WithResource("foos")
@@ -35,7 +35,7 @@ func main() {
 
 func run(ctx context.Context, config *rest.Config, printf func(string, ...any)) error {
 	factory := externalversions.NewSharedInformerFactory(versioned.NewForConfigOrDie(config), time.Hour)
-	err := adopt.Into(factory, config, &api.Foo{}, fooResource, informer.Options{NotifyUndecodable: true})
+	err := adapter.Register(factory, config, &api.Foo{}, fooResource, informer.Options{NotifyUndecodable: true})
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package adopt
+package migrate
 
 import (
 	"context"
@@ -26,7 +26,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// docs/adopt.md quotes from here to the end of newFairQueue.
+// docs/migrate.md quotes from here to the end of newFairQueue.
 
 type fairQueue struct{ *controller.Queue }
 

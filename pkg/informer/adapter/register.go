@@ -1,4 +1,4 @@
-package adopt
+package adapter
 
 import (
 	"cmp"
@@ -21,13 +21,13 @@ type generatedFactory[C any, F ~func(C, time.Duration) cache.SharedIndexInformer
 	InformerFor(runtime.Object, F) cache.SharedIndexInformer
 }
 
-// Into makes a generated SharedInformerFactory use an [informer.Informer] for the type of example. The factory's listers,
+// Register makes a generated SharedInformerFactory use an [informer.Informer] for the type of example. The factory's listers,
 // namespace, selectors, resync period and transform keep working. A namespace or selector in o can only narrow what is
 // cached. As in the factory, a namespace does not apply to a cluster-scoped kind.
 //
-// Into fails as informer.New does, if o names another namespace than the factory, if the factory is not one that informer-gen has
+// Register fails as informer.New does, if o names another namespace than the factory, if the factory is not one that informer-gen has
 // generated, and if it already has an informer for that type. The factory is then unchanged.
-func Into[C any, F ~func(C, time.Duration) cache.SharedIndexInformer](factory generatedFactory[C, F],
+func Register[C any, F ~func(C, time.Duration) cache.SharedIndexInformer](factory generatedFactory[C, F],
 	config *rest.Config, example informer.Object, resource schema.GroupVersionResource, o informer.Options) error {
 	o, err := restrictToFactory(o, factory, example, isClusterScoped(reflect.TypeFor[C](), example))
 	if err != nil {
@@ -39,7 +39,7 @@ func Into[C any, F ~func(C, time.Duration) cache.SharedIndexInformer](factory ge
 	}
 	used := factory.InformerFor(example, func(C, time.Duration) cache.SharedIndexInformer { return i })
 	if used != cache.SharedIndexInformer(i) {
-		return fmt.Errorf("the factory already has an informer for %T: call Into before Informer or Lister", example)
+		return fmt.Errorf("the factory already has an informer for %T: call Register before Informer or Lister", example)
 	}
 	return nil
 }
@@ -104,7 +104,7 @@ func fieldOf[T any](pointer any, name string) *T {
 }
 
 // isClusterScoped reports whether a generated clientset has a client for the type of example that takes no namespace, as
-// clientset.CoreV1().Nodes() does. A request could tell too, but Into must not need an API server.
+// clientset.CoreV1().Nodes() does. A request could tell too, but Register must not need an API server.
 func isClusterScoped(clientset reflect.Type, example informer.Object) bool {
 	for group := range clientset.Methods() { // CoreV1
 		if !returnsInterface(group) {

@@ -1,4 +1,4 @@
-package adopt
+package adapter
 
 import (
 	"cmp"
@@ -23,7 +23,7 @@ import (
 // NewInformerFunc returns a function for controller-runtime's cache.Options.NewInformer. o applies to every kind,
 // except that the namespace, selectors, indexes and resync period come from controller-runtime.
 //
-// The informers connect with config. cache.Options.HTTPClient is not used: see docs/adopt.md. For a
+// The informers connect with config. cache.Options.HTTPClient is not used: see docs/migrate.md. For a
 // cache of another cluster than config's, the function logs an error and returns client-go's informer.
 func NewInformerFunc(config *rest.Config, o informer.Options) func(cache.ListerWatcher, runtime.Object, time.Duration,
 	cache.Indexers) cache.SharedIndexInformer {

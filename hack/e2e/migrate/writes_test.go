@@ -1,4 +1,4 @@
-package adopt
+package migrate
 
 import (
 	"context"
@@ -27,10 +27,10 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/informer/adopt"
+	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 )
 
-// docs/adopt.md quotes the lines of this file that call ReadYourWrites.
+// docs/migrate.md quotes the lines of this file that call ReadYourWrites.
 
 // newManager returns a manager that has adopted the informers, for one namespace.
 func newManager(config *rest.Config, namespace string, readsItsWrites bool) (ctrl.Manager, error) {
@@ -45,7 +45,7 @@ func newManager(config *rest.Config, namespace string, readsItsWrites bool) (ctr
 		Controller: ctrlconfig.Controller{SkipNameValidation: new(true)},
 	}
 	monitor := &informer.Monitor{}
-	options.Cache.NewInformer = adopt.NewInformerFunc(config, informer.Options{Monitor: monitor})
+	options.Cache.NewInformer = adapter.NewInformerFunc(config, informer.Options{Monitor: monitor})
 	if !readsItsWrites {
 		return ctrl.NewManager(config, options)
 	}
@@ -112,7 +112,7 @@ func TestGeneratedListerReadsTheWritesOfItsOwnClusterAndNamespace(t *testing.T) 
 	config = monitor.ReadYourWrites(config)
 	client := versioned.NewForConfigOrDie(config)
 	factory := externalversions.NewSharedInformerFactoryWithOptions(client, time.Hour, externalversions.WithNamespace(f.namespace))
-	f.must(adopt.Into(factory, config, &api.Foo{}, fooResource, informer.Options{Monitor: monitor}))
+	f.must(adapter.Register(factory, config, &api.Foo{}, fooResource, informer.Options{Monitor: monitor}))
 	list := namesFrom(factory.Example().V1().Foos().Lister())
 	factory.Start(ctx.Done())
 	t.Cleanup(factory.Shutdown)

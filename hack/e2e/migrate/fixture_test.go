@@ -1,4 +1,4 @@
-package adopt
+package migrate
 
 import (
 	"fmt"
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(plane.Main(m))
 }
 
-// permissions are those that docs/adopt.md names, in one namespace.
+// permissions are those that docs/migrate.md names, in one namespace.
 const permissions = `
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
