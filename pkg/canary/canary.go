@@ -68,12 +68,12 @@ func (c *Canary) Run(ctx context.Context) {
 
 	interval := cmp.Or(c.Interval, time.Minute)
 	timeout := min(deliveryTimeout, interval)
-	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) { c.testWatch(ctx, timeout) }, interval)
+	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) { c.checkDelivery(ctx, timeout) }, interval)
 	running.Wait()
 }
 
-// testWatch writes the Lease, and calls OnMissed if a write has not been delivered after the timeout.
-func (c *Canary) testWatch(ctx context.Context, timeout time.Duration) {
+// checkDelivery writes the Lease, and calls OnMissed if a write has not been delivered after the timeout.
+func (c *Canary) checkDelivery(ctx context.Context, timeout time.Duration) {
 	if err := c.write(ctx); err != nil && ctx.Err() == nil {
 		klog.FromContext(ctx).Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
 	}

@@ -105,10 +105,10 @@ func newListWatch(connection *apiserver.Connection, example Object, resource sch
 
 // newInformer stacks the layers from the Reflector up.
 func newInformer(source *listWatch, config *rest.Config, o Options) *Informer {
-	i := &Informer{source: source, cluster: o.Cluster, unsettled: assume.NewUnsettled(), visible: lastGood}
+	i := &Informer{source: source, cluster: o.Cluster, unsettled: assume.NewUnsettled(), toHandlerObject: lastGood}
 	i.selector, _ = labels.Parse(o.LabelSelector) // it is valid
 	if o.NotifyUndecodable {
-		i.visible = source.decoder.metadataOnly
+		i.toHandlerObject = source.decoder.metadataIfUndecodable
 	}
 	i.onStart = func(ctx context.Context) { o.Monitor.add(ctx, i, config) }
 

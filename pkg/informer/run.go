@@ -10,7 +10,7 @@ import (
 // RunWithContext keeps the cache current until ctx is canceled, and then waits for the event handlers. A second call returns
 // at once.
 func (i *Informer) RunWithContext(ctx context.Context) {
-	if ctx, isFirst := i.begin(ctx); isFirst {
+	if ctx, isFirst := i.markStarted(ctx); isFirst {
 		i.run(ctx)
 	}
 }
@@ -24,7 +24,7 @@ func (i *Informer) Run(stop <-chan struct{}) {
 // fails from this call on until the cache has synced, instead of returning NotFound.
 func (i *Informer) Start(ctx context.Context) (stopped <-chan struct{}) {
 	done := make(chan struct{})
-	ctx, isFirst := i.begin(ctx)
+	ctx, isFirst := i.markStarted(ctx)
 	go func() {
 		defer close(done)
 		if isFirst {
@@ -34,14 +34,14 @@ func (i *Informer) Start(ctx context.Context) (stopped <-chan struct{}) {
 	return done
 }
 
-// begin marks the informer as started, and returns the context for run. It returns false if it was started before.
-func (i *Informer) begin(ctx context.Context) (_ context.Context, isFirst bool) {
+// markStarted marks the informer as started, and returns the context for run. It returns false if it was started before.
+func (i *Informer) markStarted(ctx context.Context) (_ context.Context, isFirst bool) {
 	logger := klog.LoggerWithValues(klog.FromContext(ctx), "resource", i.String(), "namespace", i.Namespace())
 	if i.cluster != "" {
 		logger = klog.LoggerWithValues(logger, "cluster", i.cluster)
 	}
 	ctx = klog.NewContext(ctx, logger)
-	if !i.lifetime.CompareAndSwap(nil, &ctx) {
+	if !i.runContext.CompareAndSwap(nil, &ctx) {
 		return nil, false
 	}
 	i.callbacks.logger.Store(&logger)
@@ -49,18 +49,18 @@ func (i *Informer) begin(ctx context.Context) (_ context.Context, isFirst bool) 
 	return ctx, true
 }
 
-func (i *Informer) run(lifetime context.Context) {
+func (i *Informer) run(runContext context.Context) {
 	i.source.client.Connection.Acquire()
-	ctx, cancelRequests := context.WithCancel(lifetime)
+	ctx, cancelRequests := context.WithCancel(runContext)
 	i.background.Go(func() { // at once, because the Reflector waits for callbacks, and one of them may never return
-		<-lifetime.Done()
+		<-runContext.Done()
 		cancelRequests() // a context is done before those derived from it are, and a request that is not canceled would fail
 		i.source.client.Connection.Release()
 	})
 	i.background.Go(func() { i.source.client.RunProbes(ctx) })
 	i.background.Go(func() { i.runConsistencyChecks(ctx) })
 	i.background.Go(func() { i.checker.RunConfirmations(ctx) })
-	i.background.Go(func() { i.unsettled.Run(ctx, i.settleKey) })
+	i.background.Go(func() { i.unsettled.Run(ctx, i.readBackKey) })
 	i.sharedIndexInformer.RunWithContext(ctx)
 	i.background.Wait() // not deferred: that would hold up a panic, and leave a dead informer in a live process
 }

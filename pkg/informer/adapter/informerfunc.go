@@ -32,7 +32,7 @@ func NewInformerFunc(config *rest.Config, o informer.Options) func(cache.ListerW
 		indexers cache.Indexers) cache.SharedIndexInformer {
 		o := o // the function may be called concurrently
 		o.ResyncPeriod, o.Indexers = resync, indexers
-		i, err := informerLike(lw, config, example, o)
+		i, err := newInformerFor(lw, config, example, o)
 		if err != nil {
 			klog.Background().Error(err, "Falling back to client-go's informer", "type", fmt.Sprintf("%T", example))
 			return cache.NewSharedIndexInformer(lw, example, resync, indexers)
@@ -41,8 +41,8 @@ func NewInformerFunc(config *rest.Config, o informer.Options) func(cache.ListerW
 	}
 }
 
-// informerLike returns an Informer for the objects that lw lists. Only the URL of its request reveals which those are.
-func informerLike(lw cache.ListerWatcher, config *rest.Config, example runtime.Object, o informer.Options) (*informer.Informer, error) {
+// newInformerFor returns an Informer for the objects that lw lists. Only the URL of its request reveals which those are.
+func newInformerFor(lw cache.ListerWatcher, config *rest.Config, example runtime.Object, o informer.Options) (*informer.Informer, error) {
 	object, ok := example.(informer.Object)
 	if !ok {
 		return nil, errors.New("the type has no metadata")

@@ -66,7 +66,7 @@ func checkInformerLike(t *testing.T, config *rest.Config, resource schema.GroupV
 		list.LabelSelector, list.FieldSelector = o.LabelSelector, o.FieldSelector
 	})
 
-	got, err := informerLike(lw, config, &testapi.Widget{}, informer.Options{})
+	got, err := newInformerFor(lw, config, &testapi.Widget{}, informer.Options{})
 	if err != nil {
 		t.Fatalf("%s over %s: got the error %q, want an informer", config.Host, config.NextProtos, err)
 	}
@@ -74,7 +74,7 @@ func checkInformerLike(t *testing.T, config *rest.Config, resource schema.GroupV
 		t.Errorf("%s over %s: got %v in %q with %+v, want %v in %q with %+v", config.Host, config.NextProtos,
 			got.Resource(), got.Namespace(), got.ListOptions(), resource, want.Namespace(), want.ListOptions())
 	}
-	if _, err := informerLike(lw, &rest.Config{Host: "https://another.cluster"}, &testapi.Widget{}, informer.Options{}); err == nil {
+	if _, err := newInformerFor(lw, &rest.Config{Host: "https://another.cluster"}, &testapi.Widget{}, informer.Options{}); err == nil {
 		t.Errorf("%s over %s: got an informer for the config of another cluster, want an error", config.Host, config.NextProtos)
 	}
 }
