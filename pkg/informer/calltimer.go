@@ -6,18 +6,21 @@ import (
 	"time"
 )
 
-// callTimeout is how long one call of a transform or an index function may take before the cache is reported as stale.
+// callTimeout is how long one call to a transform or an index function can take before the informer
+// reports its cache as stale.
 const callTimeout = 10 * time.Second
 
-// callTimer notices that a function of the user does not return. It times one call at a time.
+// callTimer detects that a call to a user-provided function, such as a transform, hangs. It times
+// one call at a time.
 type callTimer struct {
-	since atomic.Int64 // in Unix nanoseconds, or 0 between calls
+	since atomic.Int64 // start of the current call in Unix nanoseconds, or 0 between calls
 }
 
 func (t *callTimer) start() { t.since.Store(time.Now().UnixNano()) }
 func (t *callTimer) stop()  { t.since.Store(0) }
 
-// err returns an error about the named function if the current call has taken too long.
+// err returns an error if the current call has been running for longer than callTimeout. function
+// describes the called function in the error message, for example "a transform".
 func (t *callTimer) err(function string) error {
 	if since := t.since.Load(); since != 0 && time.Since(time.Unix(0, since)) > callTimeout {
 		return fmt.Errorf("%s has not returned for more than %v, and blocks the cache", function, callTimeout)

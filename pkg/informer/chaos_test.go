@@ -20,8 +20,9 @@ import (
 
 var chaosNames = []string{"w0", "w1", "w2", "w3", "w4", "w5", "w6", "w7", "w8", "w9"}
 
-// TestChaos creates, deletes, breaks and fixes objects while watches fail. A reader never sees an object go back in
-// time, and whenever the informer has caught up, the lister, the store and a handler agree with the API server.
+// TestChaos creates, deletes, breaks and fixes objects while watches fail. A reader must never see
+// an older version of an object after a newer version. Whenever the informer has caught up, the
+// lister, the store and an event handler must agree with the API server.
 //
 // The seed determines the changes and the faults, but neither client-go's jitter nor the order of goroutines.
 func TestChaos(t *testing.T) {
@@ -35,7 +36,7 @@ func TestChaos(t *testing.T) {
 
 		// A consistency check would repair the faults that this test looks for.
 		i := newTestInformer[*Widget](t, server.config(), widgets, Options{ConsistencyCheckInterval: 24 * time.Hour})
-		var handled sync.Map // the names that the handler takes to exist
+		var handled sync.Map // the names of the objects that exist, according to the handler
 		i.addHandler(cache.TypedResourceEventHandlerFuncs[*Widget]{
 			AddFunc:    func(o *Widget) { handled.Store(o.Name, true) },
 			DeleteFunc: func(o cache.DeletedObject[*Widget]) { handled.Delete(o.GetName()) },
@@ -108,7 +109,8 @@ func wantSameAsCluster(t *testing.T, i testInformer[*Widget], handled *sync.Map,
 	t.Helper()
 	for _, name := range chaosNames {
 		i.wantObject(name, cluster.describe(name))
-		_, inStore, _ := i.GetStore().GetByKey(key(name).String()) // an undecodable object is, if it has a last good version
+		// An undecodable object counts as in the store if it has a last good version.
+		_, inStore, _ := i.GetStore().GetByKey(key(name).String())
 		if _, inHandler := handled.Load(name); inHandler != inStore {
 			t.Fatalf("%s exists according to the handler: got %t, want %t as in the store", name, inHandler, inStore)
 		}
@@ -125,7 +127,8 @@ func randomSpec(random *rand.Rand) string {
 	return validSpec
 }
 
-// fault is what happens to the first watch that reaches an event. Each one ends that watch, and none skips the event.
+// fault is the failure that is injected into the first watch that reaches an event. Every fault
+// ends that watch, and the event is delivered later.
 type fault int
 
 const (
@@ -150,7 +153,7 @@ func randomFault(random *rand.Rand) fault {
 // chaosCluster is an API server with a history, from which a watch can resume.
 type chaosCluster struct {
 	delivering chan struct{} // signals that a list or an event is on its way
-	random     *rand.Rand    // only for change, which the test calls
+	random     *rand.Rand    // used only by change, on the test's goroutine
 
 	mu      sync.Mutex
 	objects map[string]chaosObject
@@ -166,7 +169,7 @@ type chaosObject struct {
 type chaosEvent struct {
 	frame string
 	fault fault
-	cutAt int // how many bytes of the frame truncate leaves
+	cutAt int // how many bytes of the frame the truncate fault sends
 }
 
 func newChaosCluster(random *rand.Rand) *chaosCluster {
@@ -178,7 +181,7 @@ func newChaosCluster(random *rand.Rand) *chaosCluster {
 	}
 }
 
-// deleted is the spec that makes change delete the object.
+// deleted is a special spec. Passing it to change deletes the object.
 const deleted = ""
 
 func (c *chaosCluster) change(name, spec string, f fault) {
@@ -220,7 +223,7 @@ func (c *chaosCluster) resourceVersion() string {
 	return strconv.Itoa(len(c.history))
 }
 
-// describe returns what testInformer.describe should.
+// describe returns the result that testInformer.describe is expected to return for the object.
 func (c *chaosCluster) describe(name string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -281,7 +284,8 @@ func (c *chaosCluster) serveWatch(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// awaitEventAfter returns the next event and uses up its fault, or returns false once the watch ends.
+// awaitEventAfter returns the next event, and clears the event's fault so that it is injected only
+// once. It returns false when the watch ends.
 func (c *chaosCluster) awaitEventAfter(version int, done <-chan struct{}, timeout <-chan time.Time) (chaosEvent, bool) {
 	for {
 		c.mu.Lock()

@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// The tests in this file put the same faults to our informer and to client-go's.
+// The tests in this file inject the same faults into our informer and into client-go's informer.
 
 const ours, clientGo = "steadwatch", "client-go"
 
@@ -30,7 +30,8 @@ func newInformerOf(t *testing.T, library string, server *fakeServer) cache.Share
 		return newTestInformer[*Widget](t, server.config(), widgets, Options{}).Informer
 	}
 	client := dynamic.NewForConfigOrDie(server.config()).Resource(widgets)
-	return cache.NewSharedIndexInformer(withoutWatchList{&cache.ListWatch{ // which the fake server does not have
+	// The fake server does not support WatchList.
+	return cache.NewSharedIndexInformer(withoutWatchList{&cache.ListWatch{
 		ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return client.List(ctx, o) },
 		WatchFuncWithContext: client.Watch,
 	}}, &unstructured.Unstructured{}, 0, cache.Indexers{})
@@ -67,7 +68,8 @@ func TestRecoveryFromPassingFaultsIsAsFastAsClientGo(t *testing.T) {
 			}
 		})
 	}
-	// Both have the Reflector's backoff, whose jitter makes the sums differ by a few percent.
+	// Both informers use the Reflector's backoff. Its jitter makes the sums differ by a few
+	// percent.
 	if got, limit := waited[ours], waited[clientGo]*5/4; got == 0 || got > limit {
 		t.Errorf("got no watch for %v in all, want at most %v, as client-go had none for %v", got, limit, waited[clientGo])
 	}

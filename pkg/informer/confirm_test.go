@@ -16,7 +16,8 @@ func (i testInformer[T]) wantConfirmed(want bool) {
 	}
 }
 
-// The list is far ahead of the cache, because other resources share its resourceVersions.
+// The list's resourceVersion is far ahead of the cache's, because writes to other resources also
+// advance the resourceVersion.
 func TestQuietCacheIsConfirmedByOneList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := widget("a", "u", 9, validSpec)
@@ -55,7 +56,7 @@ func TestCacheThatIsBehindIsRelistedBeforeItIsConfirmed(t *testing.T) {
 		runInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, firstThen(widgetList(10, a), c.live))
 			i := startWidgetInformer(t, server.config(), Options{})
-			server.send(bookmark(20)) // a watch that has lost an event reaches any resourceVersion
+			server.send(bookmark(20)) // a watch that lost an event still advances its resourceVersion
 
 			i.Confirm()
 			advance(time.Second)
@@ -172,7 +173,8 @@ func TestOptionalResourceIsConfirmedOnlyAsItIsNow(t *testing.T) {
 	})
 }
 
-// The cache equals the list, but its late watch has yet to deliver an object that was created and deleted before.
+// The cache equals the list, but the delayed watch has not yet delivered the events of an object
+// that was created and deleted before the list.
 func TestConfirmedCacheDoesNotReplayADeletedObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, firstThen(widgetList(10), widgetList(14)))
@@ -189,7 +191,8 @@ func TestConfirmedCacheDoesNotReplayADeletedObject(t *testing.T) {
 	})
 }
 
-// This process has been the leader before. The store equals the list, but the lister has one more object.
+// This process was the leader before, and wrote an object that was later deleted. The store equals
+// the list, but the lister still returns that object.
 func TestOwnWriteThatWasDeletedIsNotConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, firstThen(widgetList(10), widgetList(14)))

@@ -15,7 +15,8 @@ import (
 // listedFile matches a line in the list of files of a package comment.
 var listedFile = regexp.MustCompile(`(?m)^\t(\w+\.go) `)
 
-// A reader who follows the order of a package comment never meets a name that is declared further on.
+// Each file must use only names from the files that the package comment lists before it, so that
+// the files can be read in that order.
 func TestFilesUseEachOtherInTheDocumentedOrder(t *testing.T) {
 	for _, dir := range []string{".", "shared", "adapter", "../controller/manager", "../controller/child"} {
 		positions, files := token.NewFileSet(), map[string]*ast.File{}
@@ -38,7 +39,8 @@ func TestFilesUseEachOtherInTheDocumentedOrder(t *testing.T) {
 			}
 		}
 
-		// Without an importer, the names of other packages are errors. Those of this one are resolved all the same.
+		// Without an importer, names from other packages cause errors. Names from this package are
+		// still resolved.
 		info := &types.Info{Uses: map[*ast.Ident]types.Object{}}
 		_, _ = (&types.Config{Error: func(error) {}}).Check(dir, positions, all, info)
 		rank := func(p token.Pos) int { return slices.Index(order, filepath.Base(positions.Position(p).Filename)) }

@@ -18,14 +18,18 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/staleness"
 )
 
-// New returns an Informer for objects of type T, with an index by namespace. It sends no request before it runs, and fails
-// only if config, the label selector or the shard selector is invalid, or a duration is negative.
+// New returns an Informer for objects of type T, with an index by namespace. The informer sends no
+// requests until it is started.
+//
+// New returns an error only if config, the label selector or the shard selector is invalid, or if
+// Options.IdleTimeout or Options.ConsistencyCheckInterval is negative.
 func New[T Type](config *rest.Config, resource schema.GroupVersionResource, o Options) (*Informer, error) {
 	return NewFor(config, *new(T), resource, o)
 }
 
-// NewFor is New for objects of the type of example, which may be a nil pointer. If that is a *metav1.PartialObjectMetadata with
-// a kind, the cached objects get that kind.
+// NewFor is like [New], but takes the object type from example instead of a type parameter. example
+// can be a nil pointer of that type. If example is a *metav1.PartialObjectMetadata whose kind is
+// set, the informer sets the same kind on the cached objects.
 func NewFor(config *rest.Config, example Object, resource schema.GroupVersionResource, o Options) (*Informer, error) {
 	informers, err := NewForNamespaces(config, example, resource, []string{o.Namespace}, o)
 	if err != nil {
@@ -34,8 +38,12 @@ func NewFor(config *rest.Config, example Object, resource schema.GroupVersionRes
 	return informers[0], nil
 }
 
-// NewForNamespaces is NewFor for each of several different namespaces, which take the place of o.Namespace. Up to 50 of the
-// informers share a connection, which closes for good once none of them runs. So run all of them with the same context.
+// NewForNamespaces is like [NewFor], but returns one Informer for each of the given namespaces,
+// sorted by namespace. The namespaces must be distinct. o.Namespace is ignored.
+//
+// Up to 50 of the informers share one connection to the API server. The connection is closed
+// permanently when the last running informer on it stops. Therefore, run all of the informers with
+// the same context.
 func NewForNamespaces(config *rest.Config, example Object, resource schema.GroupVersionResource, namespaces []string,
 	o Options) (informers []*Informer, _ error) {
 	o, config = o.withDefaults(), rest.CopyConfig(config)
@@ -54,10 +62,16 @@ func NewForNamespaces(config *rest.Config, example Object, resource schema.Group
 	return informers, nil
 }
 
-// NewListerWatcher returns the ListerWatcher of an Informer, for one Reflector of your own. Each item is a T, or an
-// *UndecodableError in its place, so pass nil as the Reflector's expected type and check the type of what the store
-// returns. Silent watches are reopened, but there are no consistency checks, and no probes for an API server that has
-// lost etcd, and it is not in a Monitor. It fails as New does.
+// NewListerWatcher returns the ListerWatcher that an [Informer] uses, so that you can run it with
+// your own Reflector. Use it with only one Reflector. It returns the same errors as [New].
+//
+// Each item is either a T or, if the object cannot be decoded, an *UndecodableError. Therefore,
+// pass nil as the Reflector's expected type, and check the type of each item that you read from the
+// store.
+//
+// Like an Informer, the ListerWatcher reopens a watch that stays open but delivers nothing. Unlike
+// an Informer, it does not compare the cache with the API server, does not detect an API server
+// that cannot reach etcd, and is not tracked by a [Monitor].
 func NewListerWatcher[T Type](config *rest.Config, resource schema.GroupVersionResource, o Options) (cache.ListerWatcher, error) {
 	o = o.withDefaults()
 	connection, err := connect(config, resource, o)
@@ -67,7 +81,8 @@ func NewListerWatcher[T Type](config *rest.Config, resource schema.GroupVersionR
 	return withoutWatchList{toListWatch(newListWatch(connection, *new(T), resource, o))}, nil
 }
 
-// connect is the only step of a constructor that can fail.
+// connect validates the options and creates the connection to the API server, without sending a
+// request. It is the only step of the constructors that can fail.
 func connect(config *rest.Config, resource schema.GroupVersionResource, o Options) (*apiserver.Connection, error) {
 	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("informer for %v: %w", resource.GroupResource(), err)
@@ -79,7 +94,8 @@ func connect(config *rest.Config, resource schema.GroupVersionResource, o Option
 	return connection, nil
 }
 
-// newListWatch stacks the layers below the Reflector. o is valid, and has its defaults.
+// newListWatch creates the ListerWatcher that an informer's Reflector reads from. The caller must
+// have defaulted and validated o.
 func newListWatch(connection *apiserver.Connection, example Object, resource schema.GroupVersionResource, o Options) *listWatch {
 	d := &decoder{objectType: reflect.TypeOf(example).Elem(), shard: o.ShardSelector, transformInPlace: o.Transform}
 	if metadata, _ := example.(*metav1.PartialObjectMetadata); metadata != nil {
@@ -103,10 +119,11 @@ func newListWatch(connection *apiserver.Connection, example Object, resource sch
 	}
 }
 
-// newInformer stacks the layers from the Reflector up.
+// newInformer creates an Informer that gets its objects from source. It sets up client-go's
+// informer, the cache of this process's writes, and the consistency checker.
 func newInformer(source *listWatch, config *rest.Config, o Options) *Informer {
 	i := &Informer{source: source, cluster: o.Cluster, unsettled: assume.NewUnsettled(), toHandlerObject: lastGood}
-	i.selector, _ = labels.Parse(o.LabelSelector) // it is valid
+	i.selector, _ = labels.Parse(o.LabelSelector) // already validated
 	if o.NotifyUndecodable {
 		i.toHandlerObject = source.decoder.metadataIfUndecodable
 	}
@@ -114,9 +131,11 @@ func newInformer(source *listWatch, config *rest.Config, o Options) *Informer {
 
 	indexers := i.callbacks.guardIndexes(o.Indexers)
 	indexers[cache.NamespaceIndex], indexers[undecodableIndex] = cache.MetaNamespaceIndexFunc, indexUndecodable
-	// client-go wants the ListerWatcher before it creates the store, but the layers need the store. So top is filled in below.
+	// client-go needs the ListerWatcher before it creates the store, but our ListerWatcher needs
+	// the store. To break the cycle, pass an empty ListerWatcher now and fill it in below.
 	top := &withoutWatchList{}
-	// Without an example object, the Reflector accepts objects of any type, and so an UndecodableError.
+	// The example object is nil so that the Reflector accepts items of any type, including
+	// UndecodableErrors.
 	i.sharedIndexInformer = cache.NewSharedIndexInformerWithOptions(top, nil, cache.SharedIndexInformerOptions{
 		ObjectDescription: i.describe(),
 		ResyncPeriod:      o.ResyncPeriod,

@@ -5,31 +5,35 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// Object is what every API type implements.
+// Object is the interface that every Kubernetes API object implements.
 type Object interface {
 	metav1.Object
 	runtime.Object
 }
 
-// Type is a pointer to an API type, such as *corev1.Service. It need not be registered in a scheme. With
-// *metav1.PartialObjectMetadata the API server sends only metadata, and *unstructured.Unstructured serves kinds that
-// have no Go type.
+// Type is the constraint for an informer's object type. It is satisfied by a pointer to an API
+// type, such as *corev1.Service. The type does not need to be registered in a scheme. Use
+// *metav1.PartialObjectMetadata to make the API server send only metadata. Use
+// *unstructured.Unstructured for a kind that has no Go type.
 //
-// As in client-go, a cached PartialObjectMetadata does not have the kind of its object, so an EventRecorder drops an Event about
-// it. Record the Event on a copy whose APIVersion and Kind you have set.
+// As in client-go, a cached PartialObjectMetadata does not carry the kind of the object that it
+// describes. An EventRecorder therefore drops Events about it. To record an Event, copy the object
+// and set APIVersion and Kind on the copy.
 type Type interface {
 	comparable
 	Object
 }
 
-// StripManagedFields is a Transform that drops managedFields, which are often a third of an object. Update stays
-// safe, because the API server keeps its managedFields if a request has none.
+// StripManagedFields removes managedFields from an object, for use as Options.Transform. The
+// managed fields often make up a third of an object's size. It is safe to pass a stripped object to
+// Update, because the API server keeps the existing managedFields if a request contains none.
 func StripManagedFields(o Object) {
 	o.SetManagedFields(nil)
 }
 
-// Identity returns the metadata that identifies one version of an object, for a Transform that lists what to keep.
-// Other metadata can be as large as the object's author likes.
+// Identity returns only the metadata that identifies one version of an object: the namespace, name,
+// UID, resourceVersion, generation and deletionTimestamp. Use it in an Options.Transform that keeps
+// only selected fields. Other metadata, such as annotations, can be very large.
 func Identity(o metav1.Object) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Namespace:         o.GetNamespace(),

@@ -213,7 +213,7 @@ func TestFailedPollForAMissingCRDStopsNothing(t *testing.T) {
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, nil)
-			var failures atomic.Int32 // that are still to come
+			var failures atomic.Int32 // the number of lists that will still fail
 			server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
 				if kindOf(r) == listRequest && failures.Add(-1) >= 0 {
 					fail(w)

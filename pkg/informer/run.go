@@ -7,21 +7,25 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// RunWithContext keeps the cache current until ctx is canceled, and then waits for the event handlers. A second call returns
-// at once.
+// RunWithContext runs the informer until ctx is canceled, and then waits for the event handlers to
+// return. If the informer was already started, RunWithContext returns immediately.
 func (i *Informer) RunWithContext(ctx context.Context) {
 	if ctx, isFirst := i.markStarted(ctx); isFirst {
 		i.run(ctx)
 	}
 }
 
-// Run is RunWithContext for callers that have a stop channel.
+// Run is like [Informer.RunWithContext], but takes a stop channel instead of a context.
 func (i *Informer) Run(stop <-chan struct{}) {
 	i.RunWithContext(wait.ContextForChannel(stop))
 }
 
-// Start is RunWithContext in the background. The channel is closed when that returns. Unlike after a go statement, a lister's Get
-// fails from this call on until the cache has synced, instead of returning NotFound.
+// Start runs the informer in a new goroutine until ctx is canceled. The returned channel is closed
+// when that goroutine exits.
+//
+// Prefer Start to "go RunWithContext(ctx)", because Start marks the informer as started before it
+// returns. From then on, a lister's Get returns an error until the cache has synced. With a go
+// statement, Get can return a misleading NotFound until the goroutine runs.
 func (i *Informer) Start(ctx context.Context) (stopped <-chan struct{}) {
 	done := make(chan struct{})
 	ctx, isFirst := i.markStarted(ctx)
@@ -34,7 +38,9 @@ func (i *Informer) Start(ctx context.Context) (stopped <-chan struct{}) {
 	return done
 }
 
-// markStarted marks the informer as started, and returns the context for run. It returns false if it was started before.
+// markStarted marks the informer as started and adds it to its Monitor. It returns the context to
+// pass to run, which carries the informer's logger. If the informer was already started,
+// markStarted does nothing and isFirst is false.
 func (i *Informer) markStarted(ctx context.Context) (_ context.Context, isFirst bool) {
 	logger := klog.LoggerWithValues(klog.FromContext(ctx), "resource", i.String(), "namespace", i.Namespace())
 	if i.cluster != "" {
@@ -52,9 +58,14 @@ func (i *Informer) markStarted(ctx context.Context) (_ context.Context, isFirst 
 func (i *Informer) run(runContext context.Context) {
 	i.source.client.Connection.Acquire()
 	ctx, cancelRequests := context.WithCancel(runContext)
-	i.background.Go(func() { // at once, because the Reflector waits for callbacks, and one of them may never return
+	// Release the connection as soon as the context is canceled. Do not wait for client-go's
+	// informer to return, because it waits for callbacks, and a callback can hang.
+	i.background.Go(func() {
 		<-runContext.Done()
-		cancelRequests() // a context is done before those derived from it are, and a request that is not canceled would fail
+		// Cancel the requests before the connection is closed, or they would count as failed. A
+		// parent context is done slightly before its child contexts, so ctx might not be canceled
+		// yet.
+		cancelRequests()
 		i.source.client.Connection.Release()
 	})
 	i.background.Go(func() { i.source.client.RunProbes(ctx) })
@@ -62,26 +73,35 @@ func (i *Informer) run(runContext context.Context) {
 	i.background.Go(func() { i.checker.RunConfirmations(ctx) })
 	i.background.Go(func() { i.unsettled.Run(ctx, i.readBackKey) })
 	i.sharedIndexInformer.RunWithContext(ctx)
-	i.background.Wait() // not deferred: that would hold up a panic, and leave a dead informer in a live process
+	// Do not defer this call. A deferred Wait would block a panic, and the process would keep
+	// running with a dead informer.
+	i.background.Wait()
 }
 
 func (i *Informer) runConsistencyChecks(ctx context.Context) {
 	for i.checker.WaitForCheck(ctx) {
-		i.callbacks.failures(&i.source.delivered) // forgets those of old versions, in case Status is never called
+		// Discard the callback failures of old object versions. Status also does this, but it might
+		// never be called.
+		i.callbacks.failures(&i.source.delivered)
 		i.checker.Check(ctx)
 	}
 }
 
-// CheckConsistency starts a consistency check ahead of schedule, and does not wait for it. Call it when there is
-// reason to suspect the watch.
+// CheckConsistency starts a consistency check now instead of at the next scheduled time, and does
+// not wait for the result. The check compares the cache with the API server, and relists if the
+// cache is stale. Call CheckConsistency when you suspect that the watch has missed events.
 func (i *Informer) CheckConsistency() { i.checker.RequestCheck() }
 
-// Confirm makes [SyncError] and a lister's Get fail until the cache has everything that the API server has at the time of the
-// call. It does not wait for that. Call it when this process becomes the leader: a reconcile from a cache that is behind would
-// undo the previous leader's work.
+// Confirm starts to verify that the cache is up to date with the API server, and returns without
+// waiting for the result. [SyncError] and a lister's Get return an error until the cache contains
+// every change that was made before the call. There is no timeout.
 //
-// It costs one list of metadata, and a relist if the cache has not caught up a second later. There is no timeout. Before
-// the informer has started it does nothing, because the first list is just as good.
+// Call Confirm when this process becomes the leader. Otherwise, a reconcile that reads a stale
+// cache could undo the previous leader's work.
+//
+// Confirm costs one metadata-only list. If the cache has not caught up with that list after one
+// second, the informer also relists. Confirm does nothing if the informer has not started, because
+// the initial list gives the same guarantee.
 func (i *Informer) Confirm() {
 	if i.hasStarted() {
 		i.checker.Confirm()

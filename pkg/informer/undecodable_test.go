@@ -42,7 +42,8 @@ func TestUndecodableObjectHoldsUpOnlyItself(t *testing.T) {
 	})
 }
 
-// Get never falls back to the last good version on the way, and has the fix by the time that a handler receives it.
+// When an undecodable object is fixed, Get never returns the last good version in between. Get
+// returns the fixed object by the time an event handler receives it.
 func TestGetGoesFromUndecodableStraightToFixed(t *testing.T) {
 	const fixedSpec = `{"timeout":"7s"}`
 	for name, c := range map[string]struct {
