@@ -1,11 +1,23 @@
-// Package adapter puts the informers of package informer under a controller that exists already, and leaves the rest of it as it is.
-// Call [Register] if it has a generated SharedInformerFactory, and [NewInformerFunc] if it is built on controller-runtime. One that
-// creates its informers by hand needs only [informer.New]. docs/migrate.md is the guide.
+// Package adapter lets an existing controller use the informers of package informer, without
+// changes to the remainder of its code.
+//
+//   - If the controller uses a generated SharedInformerFactory, call [Register].
+//   - If the controller is built on controller-runtime, call [NewInformerFunc].
+//   - If the controller creates its informers by hand, you do not need this package. Call
+//     [informer.New] instead.
+//
+// docs/migrate.md describes the migration step by step.
 //
 // # Files
 //
-// Neither framework tells which objects an informer is for, so each file finds that out in its own way:
+// Neither a generated factory nor controller-runtime exposes the namespace and the selectors that
+// an informer must use. Each file determines them in a different way:
 //
 //	register.go      reads unexported fields of the generated factory
-//	informerfunc.go  reads the URL of a list that it never sends
+//	informerfunc.go  starts a list request, cancels it before it is sent, and parses its URL
+//
+// # Limits
+//
+// Register works only with a factory that informer-gen generated. NewInformerFunc does not use
+// controller-runtime's cache.Options.HTTPClient.
 package adapter

@@ -20,17 +20,22 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
 )
 
-// NewInformerFunc returns a function for controller-runtime's cache.Options.NewInformer. o applies to every kind,
-// except that the namespace, selectors, indexes and resync period come from controller-runtime.
+// NewInformerFunc returns a function to set as cache.Options.NewInformer in controller-runtime, so
+// that its cache uses an [informer.Informer] for every kind. The options in o apply to all kinds.
+// However, the namespace, label and field selectors, indexes and resync period always come from
+// controller-runtime.
 //
-// The informers connect with config. cache.Options.HTTPClient is not used: see docs/migrate.md. For a
-// cache of another cluster than config's, the function logs an error and returns client-go's informer.
+// The informers connect to the API server using config. They do not use cache.Options.HTTPClient
+// (see docs/migrate.md). If the cache belongs to a different cluster than config, the function logs
+// an error and falls back to client-go's informer.
 func NewInformerFunc(config *rest.Config, o informer.Options) func(cache.ListerWatcher, runtime.Object, time.Duration,
 	cache.Indexers) cache.SharedIndexInformer {
-	o.Monitor = cmp.Or(o.Monitor, &informer.Monitor{}) // the idle timeout depends on how many run
+	// Share one Monitor, because the default idle timeout depends on how many of its informers are
+	// running.
+	o.Monitor = cmp.Or(o.Monitor, &informer.Monitor{})
 	return func(lw cache.ListerWatcher, example runtime.Object, resync time.Duration,
 		indexers cache.Indexers) cache.SharedIndexInformer {
-		o := o // the function may be called concurrently
+		o := o // copy o, because this function can be called concurrently
 		o.ResyncPeriod, o.Indexers = resync, indexers
 		i, err := newInformerFor(lw, config, example, o)
 		if err != nil {
@@ -41,7 +46,8 @@ func NewInformerFunc(config *rest.Config, o informer.Options) func(cache.ListerW
 	}
 }
 
-// newInformerFor returns an Informer for the objects that lw lists. Only the URL of its request reveals which those are.
+// newInformerFor returns an Informer for the same objects that lw lists. A ListerWatcher does not
+// expose its resource, namespace or selectors, so they are parsed from the URL of its list request.
 func newInformerFor(lw cache.ListerWatcher, config *rest.Config, example runtime.Object, o informer.Options) (*informer.Informer, error) {
 	object, ok := example.(informer.Object)
 	if !ok {
@@ -62,11 +68,13 @@ func newInformerFor(lw cache.ListerWatcher, config *rest.Config, example runtime
 	return informer.NewFor(config, object, list.Resource, o)
 }
 
-// listURLOf starts a list, cancels it before it is sent, and takes the URL from the error.
+// listURLOf returns the URL that lw uses to list objects. It starts a list request, cancels the
+// request before it is sent, and takes the URL from the resulting error.
 func listURLOf(lw cache.ListerWatcher) (string, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{ // HTTP/2 may call only one of them
+	// Cancel in both hooks, because the HTTP/2 transport might call only one of them.
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { cancel() },
 		GotConn: func(httptrace.GotConnInfo) { cancel() },
 	})
