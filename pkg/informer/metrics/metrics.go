@@ -1,16 +1,19 @@
-// Package metrics exports the status of informers to Prometheus. A manager does that by itself. Without one:
+// Package metrics exports the status of informers as Prometheus metrics. If you use package
+// manager, it registers these metrics for you. Otherwise, register them as follows:
 //
 //	monitor := &informer.Monitor{} // pass it to each informer as Options.Monitor
 //	prometheus.MustRegister(metrics.NewCollector(monitor))
 //
-// docs/migrate.md lists the metrics, and manifests/monitoring/informers has alerts for them. For another metrics library, read
-// Informer.Status of each of Monitor.Informers, as this package does.
+// docs/migrate.md lists the metrics, and manifests/monitoring/informers contains alerts for them.
+// To use a different metrics library, call Monitor.Informers and export the result of
+// Informer.Status for each informer.
 //
 // # Limits
 //
-// A scrape takes time in proportion to the number of cached objects. The series of an informer, and so its counters, end when it
-// stops. Give all informers of a process the same Monitor: if two collectors of a registry have informers for the same
-// resource and namespace, every scrape fails.
+//   - The duration of a scrape is proportional to the number of cached objects.
+//   - When an informer stops, its time series disappear, including its counters.
+//   - If two collectors in one registry report informers for the same resource and namespace, every
+//     scrape fails. To avoid this, use the same Monitor for all informers in a process.
 package metrics
 
 import (
@@ -21,10 +24,17 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// NewCollector returns a collector of the metrics steadwatch_informer_*, for the informers that run at the time of a scrape.
-// Their labels are resource, such as deployments.apps, and watched_namespace, which is empty for all namespaces. Those of
-// another cluster also have watched_cluster. If several informers would have the same labels, the later ones get a number:
-// services, services#2.
+// NewCollector returns a collector for the steadwatch_informer_* metrics. Each scrape reports the
+// informers of monitor that are running at that time. The metrics have the following labels:
+//
+//   - resource is the name of the resource, such as deployments.apps.
+//   - watched_namespace is the informer's namespace. It is empty if the informer watches all
+//     namespaces.
+//   - watched_cluster is the informer's Options.Cluster. The label is present only if that option
+//     is set.
+//
+// If several informers would have identical labels, a number is appended to the resource label of
+// all but the first informer, for example "services" and "services#2".
 func NewCollector(monitor *informer.Monitor) prometheus.Collector {
 	c := &collector{monitor: monitor}
 	c.gauge("objects", "Objects in the cache.",
@@ -70,7 +80,8 @@ func (c *collector) counter(name, help string, value func(informer.Status) float
 	c.metrics = append(c.metrics, metric{name, help, prometheus.CounterValue, value})
 }
 
-// Describe sends nothing, which makes this an unchecked collector: only some series have the label watched_cluster.
+// Describe sends no descriptors, which makes this an unchecked collector. The collector must be
+// unchecked because only some of its series have the watched_cluster label.
 func (c *collector) Describe(chan<- *prometheus.Desc) {}
 
 func (c *collector) Collect(samples chan<- prometheus.Metric) {
@@ -90,7 +101,9 @@ func (c *collector) Collect(samples chan<- prometheus.Metric) {
 		for _, m := range c.metrics {
 			desc := prometheus.NewDesc("steadwatch_informer_"+m.name, m.help, nil, labels)
 			sample, err := prometheus.NewConstMetric(desc, m.valueType, m.value(status))
-			if err == nil { // or else a label is not UTF-8, and no such resource or namespace exists
+			// An error means that a label value is not valid UTF-8. No resource or namespace can
+			// have such a name, so skip the sample.
+			if err == nil {
 				samples <- sample
 			}
 		}
