@@ -1,16 +1,21 @@
-// Package canary detects that watches no longer deliver events to this process, and fails its liveness probe.
+// Package canary provides a liveness check that fails when watches no longer deliver events to this
+// process.
 //
-// Once a minute the leader writes a Lease, and an informer's watch has to deliver that write. A probe that always
-// returns "ok" proves that the process runs. This one proves that changes still reach it:
+// Once a minute, the leader writes a Lease and checks that a watch delivers the write. A liveness
+// probe that always returns "ok" proves only that the process is running. A probe that uses the
+// canary also proves that the process still receives changes:
 //
-//	watches := &canary.Canary{Leases: client.CoordinationV1().Leases(namespace), Name: "my-operator-canary"}
+//	leases := client.CoordinationV1().Leases(namespace)
+//	watches := &canary.Canary{Leases: leases, Name: "my-operator-canary"}
 //	mux.Handle("/healthz", canary.Healthz(canary.Check{Name: "watches", Check: watches.Check}))
 //	go watches.Run(ctx) // only in the leader
 //
+// The process needs permission to get, list, watch, create and update the Lease.
+//
 // # Limits
 //
-// The canary tests the path that all watches share, not each watch. It needs get, list, watch, create and update on
-// its Lease.
+// The canary detects problems that affect all watches, such as a broken proxy. It does not test
+// each informer's watch individually.
 package canary
 
 import (
@@ -32,39 +37,53 @@ import (
 )
 
 const (
-	// deliveryTimeout is how long a watch may take before a write counts as missed. A healthy one takes milliseconds.
+	// deliveryTimeout is how long the watch can take to deliver a write before the write counts as
+	// missed. A healthy watch takes milliseconds.
 	deliveryTimeout = 10 * time.Second
-	// requestTimeout bounds a list, and the requests of one write together.
+	// requestTimeout is the timeout for a list request. It is also the total timeout for the
+	// requests that are needed to write the Lease once.
 	requestTimeout = 30 * time.Second
-	// watchTimeout is when the API server is asked to end a watch. One that has lost etcd keeps sending bookmarks, and
-	// client-go's 5 to 10 minutes on it would fail the probe although other API servers work.
+	// watchTimeout is the time after which the API server is asked to end a watch. An API server
+	// that cannot reach etcd keeps its watches open and continues to send bookmarks. With
+	// client-go's default of 5 to 10 minutes, a watch on such a server would fail the liveness
+	// probe even though other API servers work.
 	watchTimeout = time.Minute
 )
 
-// Canary writes a Lease and watches it. Set the fields before use. The methods are safe for concurrent use.
+// Canary checks that watches work by periodically writing a Lease and watching for the change. Set
+// the fields before you call any method. The methods are safe for concurrent use.
 type Canary struct {
-	// Leases is the client for the namespace of the Lease, and Name its name. Both are required.
+	// Leases is the client for the namespace of the Lease, and Name is the name of the Lease. Both
+	// are required.
 	Leases coordinationclient.LeaseInterface
 	Name   string
 	// Interval is the time between writes. The default is 1 minute.
 	Interval time.Duration
-	// UnhealthyAfter is how long writes may go unobserved before Check fails. The default is 5 minutes.
+	// UnhealthyAfter is how long the watch can fail to deliver a write before Check returns an
+	// error. The default is 5 minutes.
 	UnhealthyAfter time.Duration
-	// OnMissed, if set, is called whenever a write was not observed within 10 seconds, or Interval if that is shorter.
-	// Other watches may be dead too.
+	// OnMissed, if set, is called whenever the watch does not deliver a write within 10 seconds, or
+	// within Interval if Interval is shorter. A missed write suggests that the other watches of
+	// this process have also stopped working.
 	OnMissed func()
 
-	mu       sync.Mutex
-	observed time.Time // renewTime of the latest write that the watch has delivered
-	awaited  time.Time // renewTime of the write that is being timed; replaced only after it is observed
+	mu sync.Mutex
+	// observed is the renewTime of the latest write that the watch delivered.
+	observed time.Time
+	// awaited is the renewTime of the write that the canary is waiting for. It is replaced only
+	// after the watch delivers that write or a later write.
+	awaited time.Time
 }
 
-// Run writes and watches the Lease until ctx is canceled. Only one process at a time, the leader, may run it.
+// Run writes and watches the Lease until ctx is canceled. Call it only in the leader, because two
+// processes must not write the same Lease at the same time.
 func (c *Canary) Run(ctx context.Context) {
 	informer := c.newInformer()
 	var running wait.Group
 	running.StartWithContext(ctx, informer.RunWithContext)
-	cache.WaitFor(ctx, "", informer.HasSyncedChecker()) // or the list might swallow the first write
+	// Wait for the initial list. Otherwise, the first write could be included in the list, and the
+	// watch would never deliver it.
+	cache.WaitFor(ctx, "", informer.HasSyncedChecker())
 
 	interval := cmp.Or(c.Interval, time.Minute)
 	timeout := min(deliveryTimeout, interval)
@@ -72,7 +91,8 @@ func (c *Canary) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// checkDelivery writes the Lease, and calls OnMissed if a write has not been delivered after the timeout.
+// checkDelivery writes the Lease and then waits for the given timeout. It calls OnMissed if the
+// watch has still not delivered this write or an earlier missed write.
 func (c *Canary) checkDelivery(ctx context.Context, timeout time.Duration) {
 	if err := c.write(ctx); err != nil && ctx.Err() == nil {
 		klog.FromContext(ctx).Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
@@ -86,7 +106,8 @@ func (c *Canary) checkDelivery(ctx context.Context, timeout time.Duration) {
 	}
 }
 
-// newInformer returns an informer whose handler sees only what a watch delivers.
+// newInformer returns an informer for the Lease. The informer drops the results of lists, so the
+// canary observes only the writes that a watch delivers.
 func (c *Canary) newInformer() cache.SharedIndexInformer {
 	selector := "metadata.name=" + c.Name
 	source := listThenWatch{&cache.ListWatch{
@@ -95,7 +116,7 @@ func (c *Canary) newInformer() cache.SharedIndexInformer {
 			defer cancel()
 			list, err := c.Leases.List(ctx, metav1.ListOptions{FieldSelector: selector})
 			if err == nil {
-				list.Items = nil // a relist proves nothing about watches
+				list.Items = nil // a write that arrives in a list does not prove that watches work
 			}
 			return list, err
 		},
@@ -106,19 +127,24 @@ func (c *Canary) newInformer() cache.SharedIndexInformer {
 		},
 	}}
 	informer := cache.NewSharedIndexInformer(source, &coordinationv1.Lease{}, 0, nil)
-	_, _ = informer.AddEventHandler(cache.ResourceEventHandlerFuncs{ // fails only on a stopped informer
+	// AddEventHandler fails only if the informer has stopped.
+	_, _ = informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc:    c.observe,
 		UpdateFunc: func(_, lease any) { c.observe(lease) },
 	})
 	return informer
 }
 
-// listThenWatch turns off WatchList, whose initial events would pass for deliveries.
+// listThenWatch wraps a ListWatch to disable client-go's WatchList feature. With WatchList, a new
+// watch starts by sending the current Lease as an event, and the canary would mistake that event
+// for a delivered write.
 type listThenWatch struct{ *cache.ListWatch }
 
 func (listThenWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
-// write sets the Lease's renewTime. It does not read from the informer, whose watch may be dead.
+// write sets the Lease's renewTime to the current time, and creates the Lease if it does not exist.
+// It reads the Lease from the API server instead of the informer, because the informer's watch
+// might be broken.
 func (c *Canary) write(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -138,7 +164,8 @@ func (c *Canary) write(ctx context.Context) error {
 	return nil
 }
 
-// await starts to time a write, unless an earlier one is still missing.
+// await records that the canary is waiting for the write with the given renewTime. If the canary is
+// still waiting for an earlier write, await does nothing.
 func (c *Canary) await(renewTime time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,7 +174,8 @@ func (c *Canary) await(renewTime time.Time) {
 	}
 }
 
-// isMissing reports whether the watch has delivered neither the awaited write nor a later one. The caller holds mu.
+// isMissing reports whether the canary is still waiting for the watch to deliver a write. The wait
+// also ends if the watch delivers a later write. The caller must hold c.mu.
 func (c *Canary) isMissing() bool { return c.observed.Before(c.awaited) }
 
 func (c *Canary) observe(lease any) {
@@ -158,14 +186,16 @@ func (c *Canary) observe(lease any) {
 	}
 }
 
-// LastObserved returns the time of the latest write that the watch has delivered, or the zero time.
+// LastObserved returns the time at which the most recently delivered write was made. It returns the
+// zero time if the watch has not delivered any write.
 func (c *Canary) LastObserved() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.observed
 }
 
-// missingFor returns the age of the awaited write, or 0 if the watch has delivered it or a later one.
+// missingFor returns how long the canary has been waiting for the watch to deliver a write. It
+// returns 0 if the canary is not waiting.
 func (c *Canary) missingFor() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -175,9 +205,12 @@ func (c *Canary) missingFor() time.Duration {
 	return time.Since(c.awaited)
 }
 
-// Check is for the liveness probe. It fails when writes have gone unobserved for UnhealthyAfter, but only if this
-// process has observed one before. If it never has, a permission is missing or no watch in the cluster works, and a
-// restart would not help. Alert on LastObserved for that.
+// Check returns an error if the watch has failed to deliver a write for at least UnhealthyAfter.
+// Use it as a liveness check.
+//
+// Check always returns nil until the watch has delivered at least one write to this process. If the
+// watch has never worked, either a permission is missing or watches are broken in the whole
+// cluster, and a restart would not help. To detect that case, alert on [Canary.LastObserved].
 func (c *Canary) Check() error {
 	missing := c.missingFor()
 	if c.LastObserved().IsZero() || missing < cmp.Or(c.UnhealthyAfter, 5*time.Minute) {

@@ -15,8 +15,8 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// withUnreliableWatch returns a clientset whose watches fail in the place of each event, unless delivering is true.
-// The informer then relists, which must not count as a delivery.
+// withUnreliableWatch returns a clientset whose watches fail instead of delivering an event, unless
+// delivering is true. The informer then relists, which must not count as a delivery.
 func withUnreliableWatch(delivering *atomic.Bool) *fake.Clientset {
 	kube := fake.NewSimpleClientset(&coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: "canary"}})
 	expired := watch.Event{Type: watch.Error, Object: &apierrors.NewResourceExpired("too old").ErrStatus}
@@ -35,7 +35,8 @@ func withUnreliableWatch(delivering *atomic.Bool) *fake.Clientset {
 	return kube
 }
 
-// A restart may help a process whose watches once worked. Any other would be restarted forever.
+// A restart can help a process whose watches worked before. A process whose watches never worked
+// would be restarted forever.
 func TestCheckFailsOnlyWhenAWatchThatWorkedHasMissedWritesForFiveMinutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var delivering atomic.Bool

@@ -17,7 +17,7 @@ func ExampleHealthz() {
 	defer running.Wait()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	running.Go(func() { watches.Run(ctx) }) // in the leader
+	running.Go(func() { watches.Run(ctx) }) // run this only in the leader
 
 	healthz := canary.Healthz(canary.Check{Name: "watches", Check: watches.Check})
 	response := httptest.NewRecorder()

@@ -7,14 +7,17 @@ import (
 	"strings"
 )
 
-// Check is a named health check. Its function returns nil if healthy, and must be safe for concurrent use.
+// Check is a named health check for [Healthz]. The Check function returns nil if the process is
+// healthy. It must be safe for concurrent use.
 type Check struct {
 	Name  string
 	Check func() error
 }
 
-// Healthz returns a handler in the format of the health endpoints of Kubernetes: "ok", or status 503 if a check fails.
-// With ?verbose, or after a failure, the response has a line for each check.
+// Healthz returns an HTTP handler that runs the given checks and responds in the format of the
+// Kubernetes health endpoints. It responds with "ok" if all checks pass, and with status 503 if any
+// check fails. If a check fails or the URL contains ?verbose, the response contains one line for
+// each check.
 func Healthz(checks ...Check) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var lines strings.Builder
