@@ -216,5 +216,5 @@ func (c *Canary) Check() error {
 	if c.LastObserved().IsZero() || missing < cmp.Or(c.UnhealthyAfter, 5*time.Minute) {
 		return nil
 	}
-	return fmt.Errorf("no watch has delivered a write made %s ago", missing.Round(time.Second))
+	return fmt.Errorf("the canary Lease was written %s ago, but no watch has delivered that write", missing.Round(time.Second))
 }
