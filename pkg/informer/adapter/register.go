@@ -67,7 +67,7 @@ func restrictToFactory(o informer.Options, factory any, example informer.Object,
 	customResync := fieldOf[map[reflect.Type]time.Duration](factory, "customResync")
 	if namespace == nil || tweak == nil || defaultResync == nil || customResync == nil {
 		return o, fmt.Errorf("the namespace and selectors of a %T are unknown: "+
-			"pass the generated factory itself, or give its InformerFor an informer from informer.New", factory)
+			"pass the generated factory itself, or create an informer with informer.New and pass it to InformerFor", factory)
 	}
 	var list metav1.ListOptions
 	if *tweak != nil {
@@ -80,13 +80,14 @@ func restrictToFactory(o informer.Options, factory any, example informer.Object,
 
 	switch {
 	case list.ShardSelector != "" && o.ShardSelector == nil:
-		return o, errors.New("the factory has a shard selector: repeat it as Options.ShardSelector")
+		return o, errors.New("the factory has a shard selector: set Options.ShardSelector to the same selector")
 	case clusterScoped:
 		o.Namespace = metav1.NamespaceAll
 	case o.Namespace == metav1.NamespaceAll:
 		o.Namespace = *namespace
 	case *namespace != metav1.NamespaceAll && *namespace != o.Namespace:
-		return o, fmt.Errorf("the factory is for namespace %q, but Options.Namespace is %q: leave that out", *namespace, o.Namespace)
+		return o, fmt.Errorf("the factory watches namespace %q, but Options.Namespace is %q: leave Options.Namespace unset",
+			*namespace, o.Namespace)
 	}
 	o.LabelSelector = joinSelectors(list.LabelSelector, o.LabelSelector)
 	o.FieldSelector = joinSelectors(list.FieldSelector, o.FieldSelector)

@@ -40,7 +40,7 @@ func TestRegisterNeverCachesMoreThanTheFactoryWould(t *testing.T) {
 		{name: "an escaped comma", example: &corev1.Pod{}, factory: scope{Fields: `a=b\,`}, want: scope{Fields: `a=b\,`}},
 		{
 			name: "two namespaces", example: &corev1.Pod{}, factory: scope{Namespace: "a"}, into: scope{Namespace: "b"},
-			wantErr: `the factory is for namespace "a", but Options.Namespace is "b": leave that out`,
+			wantErr: `the factory watches namespace "a", but Options.Namespace is "b": leave Options.Namespace unset`,
 		},
 	}
 	for _, test := range tests {
@@ -75,9 +75,9 @@ func TestRegisterFailsIfItCannotTakeOverTheScope(t *testing.T) {
 		o.ShardSelector = "shardRange(object.metadata.uid, '0x0', '0x8')"
 	})
 	for want, factory := range map[string]informers.SharedInformerFactory{
-		"selectors of a adapter.wrapper are unknown":  wrapper{informers.NewSharedInformerFactory(nil, 0)},
-		"selectors of a *adapter.wrapper are unknown": &wrapper{informers.NewSharedInformerFactory(nil, 0)},
-		"repeat it as Options.ShardSelector":          informers.NewSharedInformerFactoryWithOptions(nil, 0, sharded),
+		"selectors of a adapter.wrapper are unknown":     wrapper{informers.NewSharedInformerFactory(nil, 0)},
+		"selectors of a *adapter.wrapper are unknown":    &wrapper{informers.NewSharedInformerFactory(nil, 0)},
+		"set Options.ShardSelector to the same selector": informers.NewSharedInformerFactoryWithOptions(nil, 0, sharded),
 	} {
 		err := Register(factory, &rest.Config{}, &corev1.ConfigMap{}, configMaps, informer.Options{})
 

@@ -45,11 +45,11 @@ func NewCollector(monitor *informer.Monitor) prometheus.Collector {
 		func(s informer.Status) float64 { return float64(len(s.Failed)) })
 	c.gauge("stale", "1 if the cache has not synced or may be stale.", isStale)
 	c.gauge("last_watch_activity_timestamp_seconds",
-		"Time of the latest event, bookmark or regular end of a watch; at first, that of the start.",
+		"Last time that a watch delivered an event or a bookmark, or ended normally. Initially, the time the informer was created.",
 		func(s informer.Status) float64 { return float64(s.LastWatchActivity.Unix()) })
-	c.counter("silent_watches_total", "Watches that were reopened because they had gone silent.",
+	c.counter("silent_watches_total", "Watches that were reopened because they delivered nothing within the idle timeout.",
 		func(s informer.Status) float64 { return float64(s.SilentWatches) })
-	c.counter("forced_relists_total", "Relists because the cache was found to be behind, or watches kept failing.",
+	c.counter("forced_relists_total", "Relists that were forced because the cache was stale or watches kept failing.",
 		func(s informer.Status) float64 { return float64(s.ForcedRelists) })
 	return c
 }
