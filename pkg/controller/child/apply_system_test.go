@@ -160,7 +160,7 @@ func TestApplyRevertsDriftAndIsOtherwiseSilent(t *testing.T) {
 	}
 }
 
-func TestOnlyReplacementsAreEvicted(t *testing.T) {
+func TestOnlyReplacementsAreRemoved(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, deployments)
 	f.mustApply(deployment)
@@ -316,7 +316,7 @@ func TestForeignObjectIsNeverModified(t *testing.T) {
 }
 
 // The unit tests have the exact limit. On the real clock, the number of rounds depends on how long they take.
-func TestFightIsRateLimited(t *testing.T) {
+func TestRevertsOfAContestedFieldAreRateLimited(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, configMaps)
 	f.mustApply(configMap)

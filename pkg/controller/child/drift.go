@@ -32,7 +32,7 @@ func (s *Set[T]) findDrift(owner metav1.Object, desired *unstructured.Unstructur
 	if shardOf(current) != shardOf(owner) {
 		outdated = append(outdated, shardPath)
 	}
-	if s.namesOtherVersion(current) {
+	if s.refersToOtherOwnerVersion(current) {
 		outdated = append(outdated, pathOf("metadata", "ownerReferences"))
 	}
 

@@ -7,37 +7,37 @@ import (
 )
 
 // The API server does not return the object that it has rejected, and a dry run of an apply cannot assume other managedFields.
-// So this file predicts the result of an apply, for evict.go. It needs no schema, because managedFields show which lists are
+// So this file predicts the result of an apply, for reapply.go. It needs no schema, because managedFields show which lists are
 // merged by item. A wrong prediction costs an eviction that does not happen, or at worst one that does not help.
 
-// location is one value in a child, such as a struct or a list.
-type location struct {
+// mergeNode is one value in a child, such as a struct or a list.
+type mergeNode struct {
 	path             fieldpath.Path
 	live, configured any            // the value in the live child and in the configuration, or nil
 	ours, theirs     *fieldpath.Set // the fields below the value that the Set owns, and that other field managers own
 	isOurs, isTheirs bool           // whether they own the value or any part of it
 }
 
-func (l location) member(element fieldpath.PathElement, live, configured any) location {
-	return location{
-		path: slices.Concat(l.path, fieldpath.Path{element}),
+func (n mergeNode) member(element fieldpath.PathElement, live, configured any) mergeNode {
+	return mergeNode{
+		path: slices.Concat(n.path, fieldpath.Path{element}),
 		live: live, configured: configured,
-		ours: l.ours.WithPrefix(element), theirs: l.theirs.WithPrefix(element),
-		isOurs: hasPartOf(l.ours, fieldpath.Path{element}), isTheirs: hasPartOf(l.theirs, fieldpath.Path{element}),
+		ours: n.ours.WithPrefix(element), theirs: n.theirs.WithPrefix(element),
+		isOurs: hasPartOf(n.ours, fieldpath.Path{element}), isTheirs: hasPartOf(n.theirs, fieldpath.Path{element}),
 	}
 }
 
-func (l location) field(name string) location {
-	return l.member(fieldpath.PathElement{FieldName: &name}, fieldOf(l.live, name), fieldOf(l.configured, name))
+func (n mergeNode) field(name string) mergeNode {
+	return n.member(fieldpath.PathElement{FieldName: &name}, fieldOf(n.live, name), fieldOf(n.configured, name))
 }
 
 // fields returns the fields that a struct has after an apply.
-func (l location) fields() map[string]location {
-	fields := map[string]location{}
-	for _, side := range []any{l.live, l.configured} {
+func (n mergeNode) fields() map[string]mergeNode {
+	fields := map[string]mergeNode{}
+	for _, side := range []any{n.live, n.configured} {
 		values, _ := side.(map[string]any)
 		for name := range values {
-			if field := l.field(name); !field.isPruned() {
+			if field := n.field(name); !field.isPruned() {
 				fields[name] = field
 			}
 		}
@@ -47,22 +47,22 @@ func (l location) fields() map[string]location {
 
 // items returns the items that a list has after an apply, in the order that structured-merge-diff gives them. The configured
 // items keep their order. Each other item stays behind the configured item that precedes it in the live list.
-func (l location) items() (items []location) {
-	index := newListIndex(l.ours.Union(l.theirs))
-	liveItems, _ := l.live.([]any)
+func (n mergeNode) items() (items []mergeNode) {
+	index := newListIndex(n.ours.Union(n.theirs))
+	liveItems, _ := n.live.([]any)
 	live := map[*fieldpath.PathElement]any{}
 	for _, item := range liveItems {
 		live[index.elementFor(item)] = item
 	}
-	var configured []location
+	var configured []mergeNode
 	position := map[*fieldpath.PathElement]int{} // in configured
-	configuredItems, _ := l.configured.([]any)
+	configuredItems, _ := n.configured.([]any)
 	for i, item := range configuredItems {
 		if element := index.elementFor(item); element != nil {
 			position[element] = i
-			configured = append(configured, l.member(*element, live[element], item))
+			configured = append(configured, n.member(*element, live[element], item))
 		} else {
-			configured = append(configured, l.member(fieldpath.PathElement{Index: &i}, nil, item))
+			configured = append(configured, n.member(fieldpath.PathElement{Index: &i}, nil, item))
 		}
 	}
 
@@ -72,34 +72,34 @@ func (l location) items() (items []location) {
 		switch i, isConfigured := position[element]; {
 		case element == nil: // the list is atomic, so the apply replaces it
 		case !isConfigured:
-			items = append(items, l.member(*element, item, nil))
-		case i >= next && !slices.ContainsFunc(configured[next:i], func(earlier location) bool { return earlier.live != nil }):
+			items = append(items, n.member(*element, item, nil))
+		case i >= next && !slices.ContainsFunc(configured[next:i], func(earlier mergeNode) bool { return earlier.live != nil }):
 			items, next = append(items, configured[next:i+1]...), i+1
 		}
 	}
-	return slices.DeleteFunc(append(items, configured[next:]...), location.isPruned)
+	return slices.DeleteFunc(append(items, configured[next:]...), mergeNode.isPruned)
 }
 
 // isPruned reports whether an apply removes the value, because only the Set owns it and it is not configured any more.
-func (l location) isPruned() bool { return l.configured == nil && l.isOurs && !l.isTheirs }
+func (n mergeNode) isPruned() bool { return n.configured == nil && n.isOurs && !n.isTheirs }
 
 // merged returns the value after an apply.
-func (l location) merged() any {
-	isAtomic := l.ours.Empty() && l.theirs.Empty()
+func (n mergeNode) merged() any {
+	isAtomic := n.ours.Empty() && n.theirs.Empty()
 	switch {
-	case l.configured != nil && (isAtomic || l.live == nil):
-		return l.configured
-	case l.configured == nil && l.ours.Empty():
-		return l.live
-	case isList(l.live):
+	case n.configured != nil && (isAtomic || n.live == nil):
+		return n.configured
+	case n.configured == nil && n.ours.Empty():
+		return n.live
+	case isList(n.live):
 		values := []any{}
-		for _, item := range l.items() {
+		for _, item := range n.items() {
 			values = append(values, item.merged())
 		}
 		return values
 	}
 	values := map[string]any{}
-	for name, field := range l.fields() {
+	for name, field := range n.fields() {
 		values[name] = field.merged()
 	}
 	return values

@@ -42,10 +42,10 @@ func (s *Set[T]) setOwner(child, owner metav1.Object) {
 	}
 }
 
-// namesOtherVersion reports whether the controller reference of child has a different API version
+// refersToOtherOwnerVersion reports whether the controller reference of child has a different API version
 // than the Set's owners. Once the version in the reference is no longer served, the garbage
 // collector cannot look up the owner, and never deletes the child.
-func (s *Set[T]) namesOtherVersion(child T) bool {
+func (s *Set[T]) refersToOtherOwnerVersion(child T) bool {
 	ref := metav1.GetControllerOfNoCopy(child)
 	return ref != nil && ref.APIVersion != s.ownerKind.GroupVersion().String()
 }

@@ -49,7 +49,7 @@ func (s *Set[T]) Prune(ctx context.Context, owner metav1.Object, keep ...T) erro
 	var unwanted, outdated []T
 	keepByName := make(map[cache.ObjectName]T, len(keep))
 	for _, child := range keep {
-		if err := s.checkAlive(child); err != nil {
+		if err := s.checkNotTerminating(child); err != nil {
 			return err
 		}
 		keepByName[cache.MetaObjectToName(child)] = child
@@ -58,11 +58,11 @@ func (s *Set[T]) Prune(ctx context.Context, owner metav1.Object, keep ...T) erro
 		kept, wanted := keepByName[cache.MetaObjectToName(child)]
 		switch {
 		case child.GetDeletionTimestamp() != nil && wanted && kept.GetUID() == child.GetUID(): // since the caller got it
-			return s.checkAlive(child)
+			return s.checkNotTerminating(child)
 		case child.GetDeletionTimestamp() != nil: // it is being deleted already
 		case !wanted:
 			unwanted = append(unwanted, child)
-		case s.namesOtherVersion(child) && s.namesOtherVersion(kept): // the result of Apply can be newer than the cache
+		case s.refersToOtherOwnerVersion(child) && s.refersToOtherOwnerVersion(kept): // the result of Apply can be newer than the cache
 			outdated = append(outdated, child)
 		}
 	}

@@ -18,8 +18,8 @@ func (e terminatingError) Error() string { return e.message }
 // State is for status.FromError.
 func (e terminatingError) State() status.State { return status.Waiting("ChildTerminating", e.message) }
 
-// checkAlive fails for a child that is being deleted. It may go at any moment, so nothing can rely on it.
-func (s *Set[T]) checkAlive(child metav1.Object) error {
+// checkNotTerminating fails for a child that is being deleted. It may go at any moment, so nothing can rely on it.
+func (s *Set[T]) checkNotTerminating(child metav1.Object) error {
 	if child.GetDeletionTimestamp() == nil {
 		return nil
 	}

@@ -38,89 +38,89 @@ func (s *Set[T]) contestedError(child T, field, manager string) error {
 	}}
 }
 
-// fight has the recent reverts of one field.
-type fight struct {
+// fieldReverts has the recent reverts of one field.
+type fieldReverts struct {
 	reverts     int
 	manager     string        // whose change was reverted last
 	pause       time.Duration // 0 until the field is contested
 	pausedUntil time.Time
-	ends        time.Time // unless the field is changed again
+	expires     time.Time // unless the field is changed again
 }
 
-// fights has the fights over one child.
-type fights struct {
-	intent  intent
-	byField map[string]fight
+// revertHistory has the fights over one child.
+type revertHistory struct {
+	desired desiredState
+	byField map[string]fieldReverts
 }
 
-// intent is what a child should be. When it changes, a user may have settled a fight, so all of them start over.
-type intent struct {
+// desiredState is what a child should be. When it changes, a user may have settled a fight, so all of them start over.
+type desiredState struct {
 	hash, shard string
 	generation  int64
 }
 
-// loadFights returns a copy of the fights over child that have not ended.
-func (s *Set[T]) loadFights(owner, desired metav1.Object, child T) fights {
-	loaded := fights{
-		intent:  intent{hash: hashOf(desired), shard: shardOf(owner), generation: owner.GetGeneration()},
-		byField: map[string]fight{},
+// loadRevertHistory returns a copy of the fights over child that have not ended.
+func (s *Set[T]) loadRevertHistory(owner, desired metav1.Object, child T) revertHistory {
+	loaded := revertHistory{
+		desired: desiredState{hash: hashOf(desired), shard: shardOf(owner), generation: owner.GetGeneration()},
+		byField: map[string]fieldReverts{},
 	}
-	stored, found := s.fights.Get(child.GetUID())
-	if !found || stored.(fights).intent != loaded.intent {
+	stored, found := s.revertHistories.Get(child.GetUID())
+	if !found || stored.(revertHistory).desired != loaded.desired {
 		return loaded
 	}
-	for field, f := range stored.(fights).byField {
-		if time.Now().Before(f.ends) {
+	for field, f := range stored.(revertHistory).byField {
+		if time.Now().Before(f.expires) {
 			loaded.byField[field] = f
 		}
 	}
 	return loaded
 }
 
-func (s *Set[T]) storeFights(child T, f fights) {
-	if len(f.byField) == 0 {
-		s.fights.Delete(child.GetUID())
+func (s *Set[T]) storeRevertHistory(child T, h revertHistory) {
+	if len(h.byField) == 0 {
+		s.revertHistories.Delete(child.GetUID())
 		return
 	}
-	s.fights.Set(child.GetUID(), f, maxPause+quietPeriod) // by then all have ended
+	s.revertHistories.Set(child.GetUID(), h, maxPause+quietPeriod) // by then all have ended
 }
 
-func (f fight) isPaused() bool { return time.Now().Before(f.pausedUntil) }
+func (f fieldReverts) isPaused() bool { return time.Now().Before(f.pausedUntil) }
 
 // isRevertDue reports whether there is a drift whose field is not paused.
-func (all fights) isRevertDue(drifts []drift) bool {
-	return slices.ContainsFunc(drifts, func(d drift) bool { return !all.byField[d.field].isPaused() })
+func (h revertHistory) isRevertDue(drifts []drift) bool {
+	return slices.ContainsFunc(drifts, func(d drift) bool { return !h.byField[d.field].isPaused() })
 }
 
-// prolong keeps the fight over a field that has drifted during its pause from ending before the next revert.
-func (all fights) prolong(drifts []drift) {
+// extendExpiry keeps the fight over a field that has drifted during its pause from ending before the next revert.
+func (h revertHistory) extendExpiry(drifts []drift) {
 	for _, d := range drifts {
-		if f := all.byField[d.field]; f.isPaused() {
-			f.ends = f.pausedUntil.Add(quietPeriod)
-			all.byField[d.field] = f
+		if f := h.byField[d.field]; f.isPaused() {
+			f.expires = f.pausedUntil.Add(quietPeriod)
+			h.byField[d.field] = f
 		}
 	}
 }
 
 // countRevert notes that drifts have been reverted, and starts a pause for the fields that are contested.
-func (all fights) countRevert(drifts []drift) {
+func (h revertHistory) countRevert(drifts []drift) {
 	now := time.Now()
 	for _, d := range drifts {
-		f := all.byField[d.field]
+		f := h.byField[d.field]
 		f.reverts++
 		if f.reverts >= contestedAfter {
 			f.pause = min(max(2*f.pause, firstPause), maxPause)
 		}
 		f.manager = d.manager
 		f.pausedUntil = now.Add(f.pause)
-		f.ends = now.Add(quietPeriod)
-		all.byField[d.field] = f
+		f.expires = now.Add(quietPeriod)
+		h.byField[d.field] = f
 	}
 }
 
 // contested returns the first contested field in alphabetical order, so that the error is the same each time.
-func (all fights) contested() (field, manager string, found bool) {
-	for name, f := range all.byField {
+func (h revertHistory) contested() (field, manager string, found bool) {
+	for name, f := range h.byField {
 		if f.reverts >= contestedAfter && (!found || name < field) {
 			field, manager, found = name, f.manager, true
 		}

@@ -38,7 +38,7 @@ func (f *fixture) expectInjections() {
 	}
 }
 
-func TestEvictionKeepsWhatTheRejectionDoesNotName(t *testing.T) {
+func TestReapplyKeepsWhatTheRejectionDoesNotName(t *testing.T) {
 	t.Parallel()
 	replacedPort := setField(container+"/ports/0/containerPort", "9090")
 	recreate := []string{"paused: true", "paused: true\n  strategy: {type: Recreate}"}
@@ -126,7 +126,7 @@ func TestRejectedApplyWritesNothing(t *testing.T) {
 	}
 }
 
-func TestEvictionKeepsAnImmutableFieldOfAnotherWriter(t *testing.T) {
+func TestReapplyKeepsAnImmutableFieldOfAnotherWriter(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, services)
 	f.mustApply(service)

@@ -84,7 +84,7 @@ func TestRejectedApplyIsRetriedOnlyIfReplacementsAreTheCause(t *testing.T) {
 			calls:     []call{{request: get, response: portIsIntact}},
 			wantErr:   errDuplicateName,
 		},
-		"the rejection names a field directly below spec, which is never evicted": {
+		"the rejection names a field directly below spec, which is never removed": {
 			rejection: errBelowSpec,
 			calls:     []call{{request: get, response: replaced}},
 			wantErr:   errBelowSpec,
@@ -119,7 +119,7 @@ func TestRejectedApplyIsRetriedOnlyIfReplacementsAreTheCause(t *testing.T) {
 	}
 }
 
-func TestEvictionTakesOverOnlyTheReplacement(t *testing.T) {
+func TestReapplyTakesOverOnlyTheReplacement(t *testing.T) {
 	replaced := serviceWithReplacedPort(t)
 	set, server := newSet(t, []call{
 		{request: applyVersion7, err: errDuplicateName},

@@ -21,9 +21,9 @@ import (
 // Taking ownership is a write that stays even if the second apply fails, and the next apply that succeeds then removes the
 // fields. So the Set takes ownership only after a dry run has shown that the child is valid without the replacements.
 
-// evictReplacements retries a patch that was rejected because of replacements. If it was also rejected for any other reason,
-// or that cannot be found out, evictReplacements writes nothing and returns rejection.
-func (s *Set[T]) evictReplacements(ctx context.Context, patch *unstructured.Unstructured, rejection error) (none T, _ error) {
+// reapplyWithoutReplacements retries a patch that was rejected because of replacements. If it was also rejected for any other reason,
+// or that cannot be found out, reapplyWithoutReplacements writes nothing and returns rejection.
+func (s *Set[T]) reapplyWithoutReplacements(ctx context.Context, patch *unstructured.Unstructured, rejection error) (none T, _ error) {
 	status, ok := errors.AsType[*apierrors.StatusError](rejection)
 	if !ok || status.ErrStatus.Details == nil {
 		return none, rejection
@@ -32,7 +32,7 @@ func (s *Set[T]) evictReplacements(ctx context.Context, patch *unstructured.Unst
 	if err != nil {
 		return none, rejection
 	}
-	paths := findReplacements(s.locate(live, patch), status.ErrStatus.Details.Causes)
+	paths := findReplacements(s.mergeTree(live, patch), status.ErrStatus.Details.Causes)
 	if len(paths) == 0 {
 		return none, rejection
 	}
@@ -40,7 +40,7 @@ func (s *Set[T]) evictReplacements(ctx context.Context, patch *unstructured.Unst
 	replacements := within(s.allFields(live), roots).Union(roots) // a rejected default has no field manager
 	entries := s.takeOwnership(live.GetManagedFields(), replacements, patch.GetAPIVersion())
 	live.SetManagedFields(entries)
-	switch err := s.dryRun(ctx, patch, s.locate(live, patch)); {
+	switch err := s.dryRun(ctx, patch, s.mergeTree(live, patch)); {
 	case apierrors.IsConflict(err):
 		return none, err
 	case err != nil:
@@ -78,20 +78,20 @@ func (s *Set[T]) takeOwnership(entries []metav1.ManagedFieldsEntry, fields *fiel
 	return entries
 }
 
-// locate returns the root location of a child, which combines the live object, the configuration and the owners of the fields.
-func (s *Set[T]) locate(live T, patch *unstructured.Unstructured) location {
+// mergeTree returns the root mergeNode of a child, which combines the live object, the configuration and the owners of the fields.
+func (s *Set[T]) mergeTree(live T, patch *unstructured.Unstructured) mergeNode {
 	theirs := fieldpath.NewSet()
 	for _, entry := range live.GetManagedFields() {
 		if !s.isOurs(entry) {
 			theirs = theirs.Union(s.fieldsOf(entry))
 		}
 	}
-	return location{live: contentOf(live), configured: patch.Object, ours: s.ourFields(live), theirs: theirs}
+	return mergeNode{live: contentOf(live), configured: patch.Object, ours: s.ourFields(live), theirs: theirs}
 }
 
 // dryRun asks the API server whether it accepts the predicted result of patch. It sends that as a JSON patch, because a Set does
 // not need the permission to update. The result has the resourceVersion of patch, so dryRun returns a Conflict if that is stale.
-func (s *Set[T]) dryRun(ctx context.Context, patch *unstructured.Unstructured, root location) error {
+func (s *Set[T]) dryRun(ctx context.Context, patch *unstructured.Unstructured, root mergeNode) error {
 	var operations []map[string]any
 	for name, field := range root.fields() {
 		if !untracked.Has(field.path) {
