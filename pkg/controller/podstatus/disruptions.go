@@ -37,7 +37,7 @@ func Disruptions(ctx context.Context, client coreclient.PodInterface, selector s
 func findEviction(pod *corev1.Pod) (_ Problem, found bool) {
 	if target := condition(pod, corev1.DisruptionTarget); target.Status == corev1.ConditionTrue {
 		p := Problem{Summary: join("evicted", target.Reason), Detail: target.Message, Since: target.LastTransitionTime.Time}
-		return p.in(pod, ""), true
+		return p.forPod(pod, ""), true
 	}
 	// The kubelet sets no such condition on a pod that has exceeded a limit of its own, such as that of an emptyDir. It may not set a
 	// reason either, and the phase is Succeeded if the containers have exited with 0.
@@ -50,7 +50,7 @@ func findEviction(pod *corev1.Pod) (_ Problem, found bool) {
 	if reason := cmp.Or(pod.Status.Reason, "Evicted"); reason != "Evicted" {
 		p.Summary = join("stopped by the kubelet", reason)
 	}
-	return p.in(pod, ""), true
+	return p.forPod(pod, ""), true
 }
 
 // findRestarts returns a Problem for each container or sidecar that is ready, and has been restarted.
@@ -62,7 +62,7 @@ func findRestarts(pod *corev1.Pod) (restarts []Problem) {
 		}
 		p := describeExit(pod, c, exit)
 		p.Summary, p.Since = fmt.Sprintf("restart %d: %s", c.status.RestartCount, p.Summary), exit.FinishedAt.Time
-		restarts = append(restarts, p.in(pod, c.String()))
+		restarts = append(restarts, p.forPod(pod, c.String()))
 	}
 	return restarts
 }

@@ -66,16 +66,16 @@ func Problems(ctx context.Context, client coreclient.PodInterface, selector stri
 	slices.SortFunc(pods, func(a, b corev1.Pod) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
 	})
-	problems := diagnoseAll(ofLatestReplicaSet(pods))
+	problems := diagnoseAll(podsOfLatestReplicaSet(pods))
 	if len(problems) == 0 {
 		problems = diagnoseAll(pods)
 	}
 	return problems, nil
 }
 
-// ofLatestReplicaSet takes pods from old to new, and returns those of the ReplicaSet that appears last. The newest pod
+// podsOfLatestReplicaSet takes pods from old to new, and returns those of the ReplicaSet that appears last. The newest pod
 // would be a worse guide, because an earlier ReplicaSet replaces its evicted pods too.
-func ofLatestReplicaSet(pods []corev1.Pod) []corev1.Pod {
+func podsOfLatestReplicaSet(pods []corev1.Pod) []corev1.Pod {
 	byHash, latest := map[string][]corev1.Pod{}, ""
 	for _, p := range pods {
 		hash := p.Labels[appsv1.DefaultDeploymentUniqueLabelKey]
@@ -112,14 +112,14 @@ func diagnoseAll(pods []corev1.Pod) []Problem {
 func diagnose(pod *corev1.Pod) Problem {
 	if scheduled := condition(pod, corev1.PodScheduled); scheduled.Status == corev1.ConditionFalse {
 		cause := join(cmp.Or(scheduled.Reason, "not scheduled"), withoutNodeCounts(scheduled.Message))
-		return Problem{Summary: cause, Failing: true}.in(pod, "")
+		return Problem{Summary: cause, Failing: true}.forPod(pod, "")
 	}
 	var slow Problem
 	for _, c := range containersOf(pod) {
 		if c.status.Ready { // also an init container that has completed
 			continue
 		}
-		p := findContainerCause(pod, c).in(pod, c.String())
+		p := findContainerCause(pod, c).forPod(pod, c.String())
 		if p.Failing {
 			return p
 		}
@@ -127,11 +127,11 @@ func diagnose(pod *corev1.Pod) Problem {
 	}
 	// No container is to blame before the kubelet's first report, with a readiness gate, or on a node that is lost.
 	ready := condition(pod, corev1.PodReady)
-	return cmp.Or(slow, Problem{Summary: fmt.Sprintf("not ready in phase %s", pod.Status.Phase), Detail: ready.Message}.in(pod, ""))
+	return cmp.Or(slow, Problem{Summary: fmt.Sprintf("not ready in phase %s", pod.Status.Phase), Detail: ready.Message}.forPod(pod, ""))
 }
 
-// in completes a Problem whose Summary is only the cause. container is "" if the cause is in none.
-func (p Problem) in(pod *corev1.Pod, container string) Problem {
+// forPod completes a Problem whose Summary is only the cause. container is "" if the cause is in none.
+func (p Problem) forPod(pod *corev1.Pod, container string) Problem {
 	place := "pod " + pod.Name
 	if container != "" {
 		place = container + " of " + place
