@@ -10,7 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// checkControl returns nil if owner controls child or may adopt it.
+// checkControl returns nil if owner controls child or is allowed to adopt it. Otherwise it returns
+// an error that explains why the Set must not write to child, such as AlreadyExists if another
+// object controls child.
 func (s *Set[T]) checkControl(ctx context.Context, child T, owner metav1.Object) error {
 	resource, ref := s.cached.Resource().GroupResource(), metav1.GetControllerOfNoCopy(child)
 	controlledBy := "nobody"
@@ -20,7 +22,9 @@ func (s *Set[T]) checkControl(ctx context.Context, child T, owner metav1.Object)
 	case owner.GetDeletionTimestamp() != nil:
 		return errOwnerDeleted
 	case ref == nil && s.appliedForEarlierOwner(child, owner):
-		_, err := s.confirmOwner(ctx, owner) // the garbage collector would delete what an owner that is gone adopts
+		// Check that the owner still exists. If a deleted owner adopted the orphan, the garbage
+		// collector would delete the orphan.
+		_, err := s.confirmOwner(ctx, owner)
 		return err
 	case ref != nil && ref.Kind == s.ownerKind.Kind && ref.Name == owner.GetName():
 		return apierrors.NewConflict(resource, child.GetName(),
@@ -34,16 +38,21 @@ func (s *Set[T]) checkControl(ctx context.Context, child T, owner metav1.Object)
 	return err
 }
 
-// appliedForEarlierOwner reports whether this Set has last applied child before owner existed. Only such an orphan may be
-// adopted. One that owner itself has lost was released on purpose, or by an orphaning deletion that the cache does not
-// show yet.
+// appliedForEarlierOwner reports whether this Set last applied child before owner was created,
+// which means that child belonged to an earlier owner. An orphan can be adopted only in this case.
+//
+// An orphan that was applied for owner itself must not be adopted. Either a user removed its owner
+// reference on purpose, or owner was deleted with the Orphan propagation policy and the cache does
+// not show the deletion yet.
 func (s *Set[T]) appliedForEarlierOwner(child T, owner metav1.Object) bool {
 	entries, created := child.GetManagedFields(), owner.GetCreationTimestamp()
 	i := slices.IndexFunc(entries, s.isOurs)
 	if i < 0 {
 		return false
 	}
-	if entries[i].Time.Equal(&created) { // timestamps are whole seconds, so they do not tell which came first
+	if entries[i].Time.Equal(&created) {
+		// Timestamps have a resolution of one second, so equal timestamps do not show which came
+		// first. Compare the UID of the owner instead.
 		uid, _ := s.appliedFor(child)
 		return uid != "" && uid != owner.GetUID()
 	}

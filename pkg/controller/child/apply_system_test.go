@@ -223,7 +223,8 @@ func TestMutatingWebhookCausesNoWrites(t *testing.T) {
 	f.expectRequests()
 }
 
-// installMutatingWebhook replaces the data of the fixture's ConfigMap on each write, each time by something else.
+// installMutatingWebhook installs a webhook that sets the data of the fixture's ConfigMap to a new
+// value on every write.
 func installMutatingWebhook(f *fixture) {
 	t, namespace := f.t, f.owner.Namespace
 	t.Helper()
@@ -315,7 +316,8 @@ func TestForeignObjectIsNeverModified(t *testing.T) {
 	}
 }
 
-// The unit tests have the exact limit. On the real clock, the number of rounds depends on how long they take.
+// The unit tests check the exact limit. This test uses the real clock, so the number of reverts
+// depends on how long they take.
 func TestRevertsOfAContestedFieldAreRateLimited(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, configMaps)
@@ -337,11 +339,11 @@ func TestRevertsOfAContestedFieldAreRateLimited(t *testing.T) {
 	}
 	f.expectRequests()
 
-	f.mustApply(strings.Replace(configMap, "one", "two", 1)) // a new configuration is not held up
+	f.mustApply(strings.Replace(configMap, "one", "two", 1)) // a new configuration is applied immediately
 	f.expectRequests("PATCH 200")
 }
 
-// The cache stays empty, like that of the shard that an owner has just moved to.
+// The cache stays empty, as it is in a shard right after an owner moves there.
 func TestChildFollowsItsOwnersShard(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, deployments)

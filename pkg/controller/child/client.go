@@ -10,7 +10,8 @@ import (
 	"k8s.io/client-go/dynamic"
 )
 
-// Client is the part of a generated client, such as kube.AppsV1().Deployments("prod"), that a Set uses.
+// Client contains the methods of a generated client that a Set uses. For example,
+// kube.AppsV1().Deployments("prod") implements it.
 type Client[T any] interface {
 	Get(context.Context, string, metav1.GetOptions) (T, error)
 	Create(context.Context, T, metav1.CreateOptions) (T, error)
@@ -18,17 +19,25 @@ type Client[T any] interface {
 	Delete(context.Context, string, metav1.DeleteOptions) error
 }
 
-// ClusterScoped adapts the client of a cluster-scoped kind for NewSet: ClusterScoped(kube.CoreV1().Namespaces()). It is
-// how a Set knows the scope of its kind, so do not write such a function yourself.
+// ClusterScoped adapts the client of a cluster-scoped kind so that it can be passed to NewSet:
+//
+//	child.ClusterScoped(kube.CoreV1().Namespaces())
+//
+// Do not write your own adapter instead. A Set treats its kind as cluster-scoped only if the client
+// comes from ClusterScoped or [Dynamic].
 func ClusterScoped[T any](client Client[T]) func(namespace string) Client[T] {
 	return func(string) Client[T] { return clusterScopedClient[T]{client} }
 }
 
-// clusterScopedClient marks the client of a cluster-scoped kind.
+// clusterScopedClient wraps the client of a cluster-scoped kind. A Set checks for this type to find
+// out whether its children are cluster-scoped.
 type clusterScopedClient[T any] struct{ Client[T] }
 
-// Dynamic adapts the dynamic client for NewSet: Dynamic(client.Resource(mapping.Resource), mapping.Scope). Without a
-// RESTMapping, pass meta.RESTScopeNamespace or meta.RESTScopeRoot.
+// Dynamic adapts a dynamic client so that it can be passed to NewSet:
+//
+//	child.Dynamic(client.Resource(mapping.Resource), mapping.Scope)
+//
+// If you have no RESTMapping, pass meta.RESTScopeNamespace or meta.RESTScopeRoot as the scope.
 func Dynamic(client dynamic.NamespaceableResourceInterface,
 	scope meta.RESTScope) func(namespace string) Client[*unstructured.Unstructured] {
 	if scope.Name() == meta.RESTScopeNameRoot {
@@ -39,7 +48,8 @@ func Dynamic(client dynamic.NamespaceableResourceInterface,
 	}
 }
 
-// dynamicClient gives the dynamic client the signatures of a generated one, which have no subresources.
+// dynamicClient adapts a dynamic client to the Client interface. It hides the subresources
+// parameter of Get, Create and Delete, which generated clients do not have.
 type dynamicClient struct{ dynamic.ResourceInterface }
 
 func (c dynamicClient) Get(ctx context.Context, name string, options metav1.GetOptions) (*unstructured.Unstructured, error) {

@@ -10,22 +10,30 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A fight is another writer changing a field again and again, while Apply reverts it. That would never end, and each
-// round may restart pods. So after a few reverts, Apply pauses and leaves the other writer's value in place.
+// A field is contested if another writer keeps changing it and Apply keeps reverting it. Without a
+// limit this would never end, and every change can restart pods. After a few reverts, Apply
+// therefore pauses and leaves the other writer's value in place.
 //
-// During a pause, the other writer has no reason to write. Whether it is still there shows only after the next revert.
-// So Apply does not give up, but doubles the pause each time.
+// During a pause, the other writer has no reason to write, so only the next revert shows whether
+// that writer is still active. For this reason, Apply never stops reverting. It doubles the pause
+// after each revert instead.
 const (
-	contestedAfter = 5                // reverts of one field
-	quietPeriod    = 10 * time.Minute // a revert that lasts this long ends a fight
-	firstPause     = time.Minute      // between the reverts of a contested field. It doubles with each.
-	maxPause       = 30 * time.Minute
+	// contestedAfter is the number of reverts after which a field is contested.
+	contestedAfter = 5
+	// quietPeriod is how long a revert must last before the earlier reverts of the field are
+	// forgotten.
+	quietPeriod = 10 * time.Minute
+	// firstPause is the initial pause between the reverts of a contested field. The pause doubles
+	// after each revert, up to maxPause.
+	firstPause = time.Minute
+	maxPause   = 30 * time.Minute
 )
 
 const reasonContested metav1.StatusReason = "FieldManagerConflict"
 
-// IsContested reports whether err is Apply's error for a field that another writer keeps changing. The child exists, and
-// is up to date but for such fields, so a controller can go on with children that depend on it.
+// IsContested reports whether err is the error that Apply returns when another writer keeps
+// changing a field of the child. In this case the child exists and all its other fields are up to
+// date. A controller can therefore continue with the children that depend on this child.
 func IsContested(err error) bool { return apierrors.ReasonForError(err) == reasonContested }
 
 func (s *Set[T]) contestedError(child T, field, manager string) error {
@@ -38,28 +46,34 @@ func (s *Set[T]) contestedError(child T, field, manager string) error {
 	}}
 }
 
-// fieldReverts has the recent reverts of one field.
+// fieldReverts records how often Apply recently reverted one field of a child, and when Apply is
+// allowed to revert the field again.
 type fieldReverts struct {
 	reverts     int
-	manager     string        // whose change was reverted last
+	manager     string        // the field manager whose change was reverted last
 	pause       time.Duration // 0 until the field is contested
 	pausedUntil time.Time
-	expires     time.Time // unless the field is changed again
+	expires     time.Time // when this record is dropped, unless the field changes again
 }
 
-// revertHistory has the fights over one child.
+// revertHistory records, for each field of one child, how often Apply recently reverted another
+// writer's change. Apply uses it to slow down the reverts of a field that keeps changing.
 type revertHistory struct {
 	desired desiredState
 	byField map[string]fieldReverts
 }
 
-// desiredState is what a child should be. When it changes, a user may have settled a fight, so all of them start over.
+// desiredState identifies the desired state of a child by the hash of its configuration and by the
+// shard and generation of its owner. When any of these values changes, the child's revertHistory is
+// reset, because a user might have fixed the cause of the reverts.
 type desiredState struct {
 	hash, shard string
 	generation  int64
 }
 
-// loadRevertHistory returns a copy of the fights over child that have not ended.
+// loadRevertHistory returns a copy of the revert history of child, without the expired records. It
+// returns an empty history if the configuration, or the shard or generation of owner, changed since
+// the history was stored.
 func (s *Set[T]) loadRevertHistory(owner, desired metav1.Object, child T) revertHistory {
 	loaded := revertHistory{
 		desired: desiredState{hash: hashOf(desired), shard: shardOf(owner), generation: owner.GetGeneration()},
@@ -82,17 +96,21 @@ func (s *Set[T]) storeRevertHistory(child T, h revertHistory) {
 		s.revertHistories.Delete(child.GetUID())
 		return
 	}
-	s.revertHistories.Set(child.GetUID(), h, maxPause+quietPeriod) // by then all have ended
+	// Every record in the history expires within this time.
+	s.revertHistories.Set(child.GetUID(), h, maxPause+quietPeriod)
 }
 
 func (f fieldReverts) isPaused() bool { return time.Now().Before(f.pausedUntil) }
 
-// isRevertDue reports whether there is a drift whose field is not paused.
+// isRevertDue reports whether at least one of the changed fields in drifts can be reverted now. A
+// field cannot be reverted during the pause that follows repeated reverts.
 func (h revertHistory) isRevertDue(drifts []drift) bool {
 	return slices.ContainsFunc(drifts, func(d drift) bool { return !h.byField[d.field].isPaused() })
 }
 
-// extendExpiry keeps the fight over a field that has drifted during its pause from ending before the next revert.
+// extendExpiry postpones the expiry of the record of each field in drifts whose reverts are
+// currently paused. Without this, the record could expire during a long pause, and the count of
+// reverts would restart from zero.
 func (h revertHistory) extendExpiry(drifts []drift) {
 	for _, d := range drifts {
 		if f := h.byField[d.field]; f.isPaused() {
@@ -102,7 +120,8 @@ func (h revertHistory) extendExpiry(drifts []drift) {
 	}
 }
 
-// countRevert notes that drifts have been reverted, and starts a pause for the fields that are contested.
+// countRevert records one revert for each field in drifts. If a field was reverted at least
+// contestedAfter times, countRevert also pauses further reverts of that field.
 func (h revertHistory) countRevert(drifts []drift) {
 	now := time.Now()
 	for _, d := range drifts {
@@ -118,7 +137,9 @@ func (h revertHistory) countRevert(drifts []drift) {
 	}
 }
 
-// contested returns the first contested field in alphabetical order, so that the error is the same each time.
+// contested returns a field that was reverted at least contestedAfter times, and the field manager
+// whose change was reverted last. If there are several such fields, it returns the first in
+// alphabetical order, so that the error message is stable.
 func (h revertHistory) contested() (field, manager string, found bool) {
 	for name, f := range h.byField {
 		if f.reverts >= contestedAfter && (!found || name < field) {

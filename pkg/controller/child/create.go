@@ -18,13 +18,15 @@ import (
 // deleted. It is a terminal error, so Reconcile can return it without being requeued.
 var errOwnerDeleted = controller.TerminalError(errors.New("the owner is being deleted"))
 
-// Create creates a copy of child with an owner reference and the owner's shard label. The namespace
-// defaults to the owner's. Create returns a terminal error if owner is being deleted, or
-// ErrOwnerStale if only the API server shows the deletion.
+// Create creates a copy of child, with a controller owner reference and the owner's shard label
+// added. The namespace defaults to the owner's namespace. Create returns a terminal error if owner
+// is being deleted. It returns ErrOwnerStale if it finds out from the API server that owner is out
+// of date, for example because owner was deleted.
 //
-// If the clientset was built from Factory.ClientConfig, List returns the child at once, even if the
-// watch is late. The exception is a child with metadata.generateName whose response is lost. Where
-// a duplicate does harm, derive the name from the purpose of the child, and ignore AlreadyExists.
+// If the clientset was built from Factory.ClientConfig, List returns the new child immediately,
+// even before the watch delivers it. The exception is a child that uses metadata.generateName, if
+// the response to the request is lost. If a duplicate child would be harmful, give the child a
+// deterministic name and ignore AlreadyExists.
 func (s *Set[T]) Create(ctx context.Context, owner metav1.Object, child T) (none T, _ error) {
 	child, err := copyOf(child)
 	if err != nil {
@@ -39,7 +41,8 @@ func (s *Set[T]) Create(ctx context.Context, owner metav1.Object, child T) (none
 	})
 }
 
-// copyOf returns a deep copy of child, which is normalized if it is unstructured.
+// copyOf returns a deep copy of child. If child is unstructured, the copy also goes through
+// normalize, which removes null fields and validates labels and annotations.
 func copyOf[T informer.Type](child T) (none T, _ error) {
 	rendered, isUnstructured := any(child).(*unstructured.Unstructured)
 	if !isUnstructured {
@@ -52,10 +55,13 @@ func copyOf[T informer.Type](child T) (none T, _ error) {
 	return any(normalized).(T), nil
 }
 
-// create calls send, which creates a child. If a child that this Set has created for owner has been
-// deleted, create confirms the owner first, because the garbage collector may have deleted the
-// child and would delete each replacement too. If the owner cannot be read, create calls send
-// anyway: a missing child does more harm than a child that is collected again.
+// create calls send to create a child for owner, and records the name of the new child. It returns
+// errOwnerDeleted instead if owner is being deleted.
+//
+// If a child that this Set created earlier for owner is now deleted, create first checks with the
+// API server that owner is not stale. The garbage collector might have deleted that child because
+// owner was deleted, and would then delete every new child too. If the owner cannot be read, create
+// calls send anyway, because a missing child is worse than a child that is garbage collected again.
 func (s *Set[T]) create(ctx context.Context, owner metav1.Object, send func() (T, error)) (none T, _ error) {
 	if owner.GetDeletionTimestamp() != nil {
 		return none, errOwnerDeleted
@@ -77,7 +83,7 @@ func (s *Set[T]) create(ctx context.Context, owner metav1.Object, send func() (T
 	return child, err
 }
 
-// isDeleted reports whether a child is being deleted, or is not cached.
+// isDeleted reports whether the child with the given key is being deleted or is not in the cache.
 func (s *Set[T]) isDeleted(key cache.ObjectName) bool {
 	child, err := s.cached.Get(key)
 	return err != nil || child.GetDeletionTimestamp() != nil

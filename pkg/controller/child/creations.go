@@ -8,14 +8,16 @@ import (
 	"k8s.io/utils/lru"
 )
 
-// rememberedOwners is the number of owners whose creations a Set remembers.
+// rememberedOwners is the maximum number of owners for which a Set remembers the children that it
+// created.
 const rememberedOwners = 1000
 
-// creations records the children that were created for an owner since the owner was last confirmed.
-// It keeps the records of the most recent owners.
+// creations records, for each owner, the names of the children that a Set created. Set.create uses
+// the names to notice that a child was deleted, and clears them after it checks the owner with the
+// API server. Only the most recently used owners are kept.
 type creations struct {
 	mu      sync.Mutex // makes add atomic; byOwner has a lock of its own
-	byOwner *lru.Cache // from types.UID to []cache.ObjectName
+	byOwner *lru.Cache // maps the owner's types.UID to []cache.ObjectName
 }
 
 func (c *creations) list(owner types.UID) []cache.ObjectName {

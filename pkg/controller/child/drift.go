@@ -15,20 +15,31 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
-// drift is a field of a child that is not as Apply wants it.
+// drift describes a field of a child that differs from the desired state, usually because another
+// writer changed or removed it.
 type drift struct {
-	field   string
-	manager string // who owns it now, or "": the API server does not record who has removed a field
-	foreign bool   // another writer has caused it, so reverting it is worth an Event
+	field string
+	// manager is the other field manager that owns the field now, if there is one. It is empty for
+	// a removed field, because the API server does not record who removed a field.
+	manager string
+	// foreign is true if another writer caused the difference. Only the revert of such a field is
+	// reported in an Event.
+	foreign bool
 }
 
-// findDrift returns the drift of a child whose configuration has not changed. owned is what this Set has applied.
+// findDrift returns the fields of current that differ from the desired state. It assumes that the
+// configuration is unchanged since the last apply. owned contains the fields of current that this
+// Set applied and still owns.
 func (s *Set[T]) findDrift(owner metav1.Object, desired *unstructured.Unstructured, current T, owned *fieldpath.Set) []drift {
 	lost := s.missingFields(owned, desired, current)
-	if len(lost) > 1 { // kubectl rollout undo also restores the hash, which would mean nothing in a message to its user
+	// kubectl rollout undo also restores the old hash annotation. If other fields changed too, omit
+	// the annotation, because it would mean nothing to the user who reads the message.
+	if len(lost) > 1 {
 		lost = slices.DeleteFunc(lost, func(field fieldpath.Path) bool { return isOnlyTheHash(field, desired) })
 	}
-	var outdated []fieldpath.Path // these follow the owner, so they can differ without any other writer
+	// The shard label and the owner reference are derived from the owner, so they can be outdated
+	// even if no other writer changed them.
+	var outdated []fieldpath.Path
 	if shardOf(current) != shardOf(owner) {
 		outdated = append(outdated, shardPath)
 	}
@@ -36,7 +47,9 @@ func (s *Set[T]) findDrift(owner metav1.Object, desired *unstructured.Unstructur
 		outdated = append(outdated, pathOf("metadata", "ownerReferences"))
 	}
 
-	// A child that was never applied is being taken over. The controller may also write to it by other means than Apply.
+	// Do not blame another writer if this Set never applied the child, because the Set is only now
+	// taking it over. Also do not blame the Set's own field manager, because the controller can
+	// write to the child without Apply.
 	mayBeForeign := func(manager string) bool { return !owned.Empty() && manager != s.fieldManager }
 	var drifts []drift
 	for i, manager := range s.otherManagers(current, lost) {
@@ -48,7 +61,8 @@ func (s *Set[T]) findDrift(owner metav1.Object, desired *unstructured.Unstructur
 	return drifts
 }
 
-// isOnlyTheHash reports whether desired has nothing but the hashAnnotation at field.
+// isOnlyTheHash reports whether field refers to the hash annotation and nothing else. This is true
+// for the path of that annotation, and for metadata.annotations if desired has no other annotation.
 func isOnlyTheHash(field fieldpath.Path, desired metav1.Object) bool {
 	if field.Equals(pathOf("metadata", "annotations")) {
 		return len(desired.GetAnnotations()) == 1
@@ -56,7 +70,9 @@ func isOnlyTheHash(field fieldpath.Path, desired metav1.Object) bool {
 	return field.Equals(hashPath)
 }
 
-// otherManagers returns for each field the manager that owns it or a part of it, or "". It ignores this Set's applies.
+// otherManagers returns, for each of the given fields, the name of a field manager that owns the
+// field or a part of it. The name is empty if there is no such manager. The managedFields entry for
+// this Set's own applies is ignored.
 func (s *Set[T]) otherManagers(child T, fields []fieldpath.Path) []string {
 	if len(fields) == 0 {
 		return nil
@@ -76,7 +92,8 @@ func (s *Set[T]) otherManagers(child T, fields []fieldpath.Path) []string {
 	return managers
 }
 
-// recordRevert tells the owner's users by an Event whose change did not last.
+// recordRevert records a Warning Event on the owner that lists the reverted fields and who changed
+// them. It does nothing if Set.Events is nil, or if no other writer caused the changes.
 func (s *Set[T]) recordRevert(owner metav1.Object, child T, drifts []drift) {
 	object, isObject := owner.(runtime.Object)
 	changes := describeForeignChanges(drifts)
@@ -88,8 +105,9 @@ func (s *Set[T]) recordRevert(owner metav1.Object, child T, drifts []drift) {
 		s.cached, child.GetName(), changes, s.ownerKind.Kind, pause.Annotation)))
 }
 
-// describeForeignChanges lists a few of the foreign drifts, and prefers those whose writer is known. It returns "" if
-// there are none.
+// describeForeignChanges returns a description of the fields that other writers changed or removed,
+// for use in an Event. It lists at most three fields, starting with the fields whose writer is
+// known. It returns "" if no other writer caused any of the drifts.
 func describeForeignChanges(drifts []drift) string {
 	const maxListed = 3
 	var changed, removed []string

@@ -12,10 +12,13 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// missingFields returns, sorted, the fields of desired that are not in owned. A field manager loses a field whenever
-// another writer changes or removes it, so this detects drift without a schema and without comparing values.
+// missingFields returns the sorted paths of the fields that desired sets but that this Set does not
+// own. owned contains the fields of current that the Set owns.
+//
+// A field manager loses ownership of a field when another writer changes or removes the field.
+// missingFields can therefore detect such changes without a schema and without comparing values.
 func (s *Set[T]) missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, current T) []fieldpath.Path {
-	var live any // only needed for the one case in missingAt
+	var live any // only needed for the check of schemaless maps in missingAt
 	if mayBeFreeForm(desired.GroupVersionKind().Group) {
 		live = contentOf(current)
 	}
@@ -36,28 +39,36 @@ func (s *Set[T]) missingFields(owned *fieldpath.Set, desired *unstructured.Unstr
 	return missing
 }
 
-// configuredField is a part of a configuration.
+// configuredField holds the path and the value of one field in an apply configuration.
 type configuredField struct {
 	path  fieldpath.Path
 	value any
 }
 
-// mayBeFreeForm reports whether the kinds of a group can have fields without a schema, as only custom resources can. The
-// values of built-in kinds must not be compared, because the API server drops the empty ones.
+// mayBeFreeForm reports whether the kinds in the given API group can contain fields without a
+// schema. Only custom resources can contain such fields, so it returns false for built-in groups.
+// Callers must not compare the values of built-in kinds, because the API server drops their empty
+// values.
 func mayBeFreeForm(group string) bool {
 	return strings.Contains(group, ".") && !builtInKinds().IsGroupRegistered(group)
 }
 
-// builtInKinds is built on first use and never changes. client-go's scheme.Scheme would not do, because programs add
-// their custom resources to it.
+// builtInKinds returns a scheme that contains only the built-in kinds of Kubernetes. The scheme is
+// built on first use and never changes. client-go's scheme.Scheme cannot be used instead, because
+// programs add their custom resources to it.
 var builtInKinds = sync.OnceValue(func() *runtime.Scheme {
 	kinds := runtime.NewScheme()
 	utilruntime.Must(scheme.AddToScheme(kinds))
 	return kinds
 })
 
-// hasNothingToOwn reports whether the value at path consists only of empty lists that are merged by item, as "env: []" is.
-// Those never appear in managedFields. An atomic list does, so if it was lost, it is among the leaves of another manager.
+// hasNothingToOwn reports whether the desired value at path can never appear in managedFields. This
+// is the case if the value contains only empty lists that are merged item by item, such as "env:
+// []".
+//
+// An empty atomic list does appear in managedFields. To recognize an atomic list that another field
+// manager took over, hasNothingToOwn looks up path in leaves, which contains the leaf fields of all
+// managers.
 func hasNothingToOwn(desired any, path fieldpath.Path, leaves *fieldpath.Set) bool {
 	if leaves.Has(path) {
 		return false
@@ -71,14 +82,15 @@ func hasNothingToOwn(desired any, path fieldpath.Path, leaves *fieldpath.Set) bo
 				return false
 			}
 		}
-		return len(desired) > 0 // an empty map, such as emptyDir, has an owner
+		return len(desired) > 0 // an empty map, such as emptyDir, does appear in managedFields
 	default:
 		return false
 	}
 }
 
-// missingBelow is missingFields for the members of one map or list. live is its current value, or nil if unknown. The
-// paths in the result are relative to that map or list.
+// missingBelow returns the fields inside the map or list desired that are not in owned. live is the
+// current value of the map or list, or nil if it is unknown. The paths in owned and in the result
+// are relative to the map or list.
 func missingBelow(owned *fieldpath.Set, desired, live any) (missing []configuredField) {
 	switch desired := desired.(type) {
 	case map[string]any:
@@ -90,7 +102,8 @@ func missingBelow(owned *fieldpath.Set, desired, live any) (missing []configured
 		index := newListIndex(owned)
 		liveItems, _ := live.([]any)
 		liveByElement := map[*fieldpath.PathElement]any{}
-		for _, item := range slices.Backward(liveItems) { // of duplicates, the first one counts
+		// Iterate backward, so that the first of several items with the same key wins.
+		for _, item := range slices.Backward(liveItems) {
 			liveByElement[index.elementFor(item)] = item
 		}
 		for i, item := range desired {
@@ -104,7 +117,9 @@ func missingBelow(owned *fieldpath.Set, desired, live any) (missing []configured
 	return missing
 }
 
-// missingAt is missingBelow for one member, which element names.
+// missingAt checks a single map entry or list item, which element identifies, and returns the
+// fields in it that are not in owned. desired and live are the configured value and the current
+// value of the entry or item. The returned paths start with element.
 func missingAt(owned *fieldpath.Set, element fieldpath.PathElement, desired, live any) []configuredField {
 	if below, found := owned.Children.Get(element); found {
 		missing := missingBelow(below, desired, live)
@@ -113,8 +128,8 @@ func missingAt(owned *fieldpath.Set, element fieldpath.PathElement, desired, liv
 		}
 		return missing
 	}
-	// In managedFields, a free-form map that has lost all its keys looks like an atomic map that is intact. Only its value
-	// tells them apart.
+	// In managedFields, a schemaless map whose keys were all removed looks the same as an unchanged
+	// atomic map. Compare the values to tell the two cases apart.
 	_, isMap := desired.(map[string]any)
 	isChangedMap := isMap && live != nil && !equalButForDefaults(desired, live)
 	if owned.Members.Has(element) && !isChangedMap {
@@ -123,9 +138,12 @@ func missingAt(owned *fieldpath.Set, element fieldpath.PathElement, desired, liv
 	return []configuredField{{path: fieldpath.Path{element}, value: desired}}
 }
 
-// equalButForDefaults reports whether live differs from desired only as defaulting can cause: by further keys in a map,
-// or by a value in the place of null. Apimachinery's DeepDerivative also accepts any string in the place of an empty one,
-// and which lists it accepts depends on its version.
+// equalButForDefaults reports whether live equals desired, ignoring the differences that defaulting
+// can cause. A map in live can contain additional keys, and live can contain any value where
+// desired contains null.
+//
+// It does not use apimachinery's DeepDerivative, because that function lets an empty string match
+// any string, and its handling of lists differs between versions.
 func equalButForDefaults(desired, live any) bool {
 	switch desired := desired.(type) {
 	case nil:

@@ -8,14 +8,18 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// listIndex finds the path element, such as [name="app"], under which an item of a list is owned. Searching the elements
-// for each item would take quadratic time, so a tenant could occupy a worker with one long list.
+// listIndex maps the items of a list to the path elements that identify them in managedFields, such
+// as [name="app"]. Without an index, looking up all items would take quadratic time, and a tenant
+// could keep a worker busy with one long list.
 type listIndex struct {
 	elements []fieldpath.PathElement
-	keyNames []string // none in a set
+	// keyNames lists the fields that form the key of an item. It is empty for a list of type set.
+	keyNames []string
 
-	// An item may omit a key that has a default, such as the protocol of a port. So there is a table for each combination
-	// of keys that occurs, from their values to the first element that has them.
+	// tables contains one lookup table for each combination of key fields that occurs in the items.
+	// Several tables are needed because an item can omit a key field that has a default, such as
+	// the protocol of a port. Each table maps the values of the key fields to the first element
+	// with those values.
 	tables map[string]map[string]*fieldpath.PathElement
 }
 
@@ -37,7 +41,8 @@ func newListIndex(owned *fieldpath.Set) *listIndex {
 	return index
 }
 
-// elementFor returns the element of an item, or nil if it is not owned. Items with the same key get the same pointer.
+// elementFor returns the path element that identifies the given list item in managedFields, or nil
+// if the index contains no such element. It returns the same pointer for items with the same key.
 func (l *listIndex) elementFor(item any) *fieldpath.PathElement {
 	fields, _ := item.(map[string]any)
 	names := slices.DeleteFunc(slices.Clone(l.keyNames), func(name string) bool { return fields[name] == nil })
@@ -53,7 +58,9 @@ func (l *listIndex) elementFor(item any) *fieldpath.PathElement {
 	return table[l.identify(item, names)]
 }
 
-// itemOf returns as much of an item as its element tells.
+// itemOf builds a partial list item from a path element. For example, it returns {"name": "app"}
+// for the element [name="app"]. For an element of a list of type set, it returns the element's
+// value.
 func itemOf(element fieldpath.PathElement) any {
 	if element.Key == nil {
 		return (*element.Value).Unstructured()
@@ -65,8 +72,9 @@ func itemOf(element fieldpath.PathElement) any {
 	return fields
 }
 
-// identify returns the values of the named keys of an item, or all of an item of a set. It returns JSON, in which an
-// integer equals the same number as a float.
+// identify returns the lookup key for a list item. The key is the JSON encoding of the item's
+// fields with the given names, or of the whole item if the list has no key fields. JSON is used so
+// that the integer 80 and the float 80.0 produce the same key.
 func (l *listIndex) identify(item any, names []string) string {
 	if fields, isMap := item.(map[string]any); isMap && len(l.keyNames) > 0 {
 		values := make([]any, len(names))

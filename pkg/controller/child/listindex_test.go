@@ -8,7 +8,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/child"
 )
 
-// longLists has the formats of item number i of a list, and of its entry in managedFields.
+// longLists holds, for each kind of list, the format strings for item number i and for its entry in
+// managedFields.
 var longLists = map[string]struct{ apiVersion, item, owned string }{
 	"keyed":           {"apps/v1", `{name: v%d}`, `'k:{"name":"v%d"}': {.: {}, f:name: {}}`},
 	"omitted key":     {"apps/v1", `{port: 1%d}`, `'k:{"port":1%d,"protocol":"TCP"}': {.: {}, f:port: {}}`},
@@ -43,7 +44,8 @@ func idleApply(t testing.TB, name string, length int) func() {
 	}
 }
 
-// Comparing an item with a path element allocates, so allocations stand in for time.
+// Comparing an item with a path element allocates, so this test counts allocations instead of
+// measuring time.
 func TestIdleApplyIsLinearInTheLengthOfAList(t *testing.T) {
 	if testing.Short() {
 		t.Skip("applies lists with thousands of items")

@@ -7,15 +7,19 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// isOurs reports whether entry records what this Set has applied.
+// isOurs reports whether the given managedFields entry belongs to this Set's server-side apply
+// requests.
 func (s *Set[T]) isOurs(entry metav1.ManagedFieldsEntry) bool {
 	return entry.Manager == s.fieldManager && entry.Operation == metav1.ManagedFieldsOperationApply && entry.Subresource == ""
 }
 
-// ourFields returns the fields of child that this Set has applied and still owns. The result must not be modified.
+// ourFields returns the fields of child that this Set has applied and still owns. The result must
+// not be modified.
 func (s *Set[T]) ourFields(child T) *fieldpath.Set {
 	for _, entry := range child.GetManagedFields() {
-		if s.isOurs(entry) { // the API server keeps one entry for all applies of a manager, whatever their apiVersion
+		// The API server keeps a single entry for all applies of a field manager, even if they use
+		// different API versions.
+		if s.isOurs(entry) {
 			return s.fieldsOf(entry)
 		}
 	}
@@ -31,7 +35,8 @@ func (s *Set[T]) allFields(child T) *fieldpath.Set {
 	return fields
 }
 
-// fieldsOf parses an entry, unless it has done so recently. The result is shared and must not be modified.
+// fieldsOf returns the set of fields in the given managedFields entry. It caches recently parsed
+// entries, so the result is shared and must not be modified.
 func (s *Set[T]) fieldsOf(entry metav1.ManagedFieldsEntry) *fieldpath.Set {
 	data := entry.FieldsV1.GetRawBytes()
 	key := sha256.Sum256(data)
@@ -39,7 +44,8 @@ func (s *Set[T]) fieldsOf(entry metav1.ManagedFieldsEntry) *fieldpath.Set {
 		return fields.(*fieldpath.Set)
 	}
 	fields := fieldpath.NewSet()
-	_ = fields.FromJSON(entry.FieldsV1.GetRawReader()) // fields that fail to parse count as not owned
+	// Ignore the error. Fields that cannot be parsed are treated as not owned.
+	_ = fields.FromJSON(entry.FieldsV1.GetRawReader())
 	if len(data) <= maxRememberedBytes {
 		s.fieldSets.Add(key, fields)
 	}

@@ -6,16 +6,28 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// The API server does not return the object that it has rejected, and a dry run of an apply cannot assume other managedFields.
-// So this file predicts the result of an apply, for reapply.go. It needs no schema, because managedFields show which lists are
-// merged by item. A wrong prediction costs an eviction that does not happen, or at worst one that does not help.
+// This file predicts the result of an apply for reapply.go. The API server cannot provide that
+// result. It does not return an object that it rejects, and a dry run of an apply always uses the
+// stored managedFields.
+//
+// The prediction needs no schema, because managedFields show which lists are merged item by item.
+// If the prediction is wrong, the Set fails to remove a field that makes the child invalid. At
+// worst, it removes a field and the child is still invalid.
 
-// mergeNode is one value in a child, such as a struct or a list.
+// mergeNode represents one value in a child, such as a struct, a list or a string. It holds the
+// live value, the configured value and the field ownership, which together predict the value after
+// a server-side apply.
 type mergeNode struct {
-	path             fieldpath.Path
-	live, configured any            // the value in the live child and in the configuration, or nil
-	ours, theirs     *fieldpath.Set // the fields below the value that the Set owns, and that other field managers own
-	isOurs, isTheirs bool           // whether they own the value or any part of it
+	path fieldpath.Path
+	// live is the value in the live child, and configured is the value in the configuration. Each
+	// is nil if the value is absent.
+	live, configured any
+	// ours contains the fields inside the value that the Set owns. theirs contains the fields
+	// inside the value that other field managers own.
+	ours, theirs *fieldpath.Set
+	// isOurs is true if the Set owns the value or any part of it. isTheirs is true if another field
+	// manager does.
+	isOurs, isTheirs bool
 }
 
 func (n mergeNode) member(element fieldpath.PathElement, live, configured any) mergeNode {
@@ -31,7 +43,7 @@ func (n mergeNode) field(name string) mergeNode {
 	return n.member(fieldpath.PathElement{FieldName: &name}, fieldOf(n.live, name), fieldOf(n.configured, name))
 }
 
-// fields returns the fields that a struct has after an apply.
+// fields returns the fields that the struct n will contain after the apply, keyed by name.
 func (n mergeNode) fields() map[string]mergeNode {
 	fields := map[string]mergeNode{}
 	for _, side := range []any{n.live, n.configured} {
@@ -45,8 +57,9 @@ func (n mergeNode) fields() map[string]mergeNode {
 	return fields
 }
 
-// items returns the items that a list has after an apply, in the order that structured-merge-diff gives them. The configured
-// items keep their order. Each other item stays behind the configured item that precedes it in the live list.
+// items returns the items that the list n will contain after the apply, in the same order as
+// structured-merge-diff. The configured items keep their configured order. Every other item stays
+// after the configured item that precedes it in the live list.
 func (n mergeNode) items() (items []mergeNode) {
 	index := newListIndex(n.ours.Union(n.theirs))
 	liveItems, _ := n.live.([]any)
@@ -55,7 +68,7 @@ func (n mergeNode) items() (items []mergeNode) {
 		live[index.elementFor(item)] = item
 	}
 	var configured []mergeNode
-	position := map[*fieldpath.PathElement]int{} // in configured
+	position := map[*fieldpath.PathElement]int{} // the index of each item in configured
 	configuredItems, _ := n.configured.([]any)
 	for i, item := range configuredItems {
 		if element := index.elementFor(item); element != nil {
@@ -66,7 +79,7 @@ func (n mergeNode) items() (items []mergeNode) {
 		}
 	}
 
-	next := 0 // the first configured item that is not in items yet
+	next := 0 // the index of the first configured item that is not in items yet
 	for _, item := range liveItems {
 		element := index.elementFor(item)
 		switch i, isConfigured := position[element]; {
@@ -80,10 +93,11 @@ func (n mergeNode) items() (items []mergeNode) {
 	return slices.DeleteFunc(append(items, configured[next:]...), mergeNode.isPruned)
 }
 
-// isPruned reports whether an apply removes the value, because only the Set owns it and it is not configured any more.
+// isPruned reports whether the apply will remove this value. An apply removes a value if the
+// configuration no longer sets it and the Set is its only owner.
 func (n mergeNode) isPruned() bool { return n.configured == nil && n.isOurs && !n.isTheirs }
 
-// merged returns the value after an apply.
+// merged returns the value that n is predicted to have after the apply.
 func (n mergeNode) merged() any {
 	isAtomic := n.ours.Empty() && n.theirs.Empty()
 	switch {
@@ -110,7 +124,8 @@ func isList(value any) bool {
 	return is
 }
 
-// fieldOf returns nil if value is not a struct, or lacks the field.
+// fieldOf returns the named field of an unstructured value. It returns nil if value is not a map or
+// does not contain the field.
 func fieldOf(value any, name string) any {
 	fields, _ := value.(map[string]any)
 	return fields[name]

@@ -13,8 +13,9 @@ const (
 	// hashAnnotation holds the hash of the configuration that was last applied.
 	hashAnnotation = "steadwatch.tejo.dev/applied-hash"
 
-	// generationAnnotation holds "UID/generation" of the owner for which a child was last written.
-	// The annotation is not part of the hash, so a new generation alone causes no write.
+	// generationAnnotation holds the UID and the generation that the owner had when the child was
+	// last written, in the form "UID/generation". The annotation is not part of the hash, so a new
+	// generation alone causes no write.
 	generationAnnotation = "steadwatch.tejo.dev/owner-generation"
 )
 
@@ -23,10 +24,11 @@ func hashOf(o metav1.Object) string { return o.GetAnnotations()[hashAnnotation] 
 func shardOf(o metav1.Object) string { return o.GetLabels()[informer.ShardLabel] }
 
 func setAnnotation(o *unstructured.Unstructured, name, value string) {
-	_ = unstructured.SetNestedField(o.Object, value, "metadata", "annotations", name) // normalize has checked that these are maps
+	// This cannot fail, because normalize checked that metadata and annotations are maps.
+	_ = unstructured.SetNestedField(o.Object, value, "metadata", "annotations", name)
 }
 
-// recordGeneration sets the generationAnnotation.
+// recordGeneration stores the UID and the generation of owner in an annotation on child.
 func recordGeneration(child *unstructured.Unstructured, owner metav1.Object) {
 	setAnnotation(child, generationAnnotation, fmt.Sprintf("%s/%d", owner.GetUID(), owner.GetGeneration()))
 }

@@ -44,7 +44,7 @@ func TestApplyRefusesAnOlderGenerationOfTheOwner(t *testing.T) {
 		child        []change
 		generation   int64
 		manifest     string
-		wantRecorded string // by a write; empty if there is none
+		wantRecorded string // the generation annotation that Apply writes; empty if it does not write
 		wantErr      error
 	}{
 		"an older generation": {generation: 4, manifest: otherSettings, wantErr: child.ErrOwnerStale},
@@ -100,7 +100,7 @@ func TestPruneDeletesNothingForAnOlderGenerationOfTheOwner(t *testing.T) {
 func TestAdoptionWithinOneSecond(t *testing.T) {
 	for name, test := range map[string]struct {
 		appliedFor  string
-		edited      bool // the annotation
+		edited      bool // another writer edited the generation annotation
 		after       time.Duration
 		wantAdopted bool
 	}{

@@ -11,7 +11,8 @@ var (
 	generationPath = pathOf("metadata", "annotations", generationAnnotation)
 	shardPath      = pathOf("metadata", "labels", informer.ShardLabel)
 
-	// untracked are the fields of a configuration that the API server leaves out of managedFields.
+	// untracked contains the fields of a configuration that the API server does not record in
+	// managedFields.
 	untracked = fieldpath.NewSet(pathOf("apiVersion"), pathOf("kind"), pathOf("status"),
 		pathOf("metadata", "name"), pathOf("metadata", "namespace"), pathOf("metadata", "generation"),
 		pathOf("metadata", "creationTimestamp"))

@@ -9,10 +9,12 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// byController indexes children by the UID of their controller.
+// byController is the name of the index that looks up children by the UID in their controller owner
+// reference.
 const byController = "child.controllerUID"
 
-// controllerUID is the cache.IndexFunc of byController.
+// controllerUID is a cache.IndexFunc that returns the UID in the controller owner reference of
+// child, or nothing if child has no controller.
 func controllerUID(child any) ([]string, error) {
 	if ref := metav1.GetControllerOfNoCopy(child.(metav1.Object)); ref != nil {
 		return []string{string(ref.UID)}, nil
@@ -21,30 +23,37 @@ func controllerUID(child any) ([]string, error) {
 }
 
 // List returns the cached children of owner in all watched namespaces, in no particular order. The
-// result includes children that are being deleted. For an undecodable child, List returns the last
-// good version, if there is one. After the informers have stopped, List returns their last
-// contents.
+// result includes children that are being deleted. If a child cannot be decoded into its Go type,
+// List returns the last version that was decoded successfully, if there is one. After the informers
+// stop, List keeps returning the children that were cached at that time.
 //
-// The first call adds an index to the informers, which takes about 300 bytes for each owner.
+// The first call adds an index to the informers. The index uses about 300 bytes per owner.
 func (s *Set[T]) List(owner metav1.Object) (children []T) {
 	indexer := s.cached.GetIndexer()
 	s.addIndex.Do(func() {
-		_ = indexer.AddIndexers(cache.Indexers{byController: controllerUID}) // fails if another Set has added it
+		// This fails if another Set already added the index, which is harmless.
+		_ = indexer.AddIndexers(cache.Indexers{byController: controllerUID})
 	})
-	indexed, _ := indexer.ByIndex(byController, string(owner.GetUID())) // fails only for an invalid request, which has no cache
+	// This fails only if the informer was requested with invalid arguments, and then it has no
+	// cache.
+	indexed, _ := indexer.ByIndex(byController, string(owner.GetUID()))
 	for _, o := range indexed {
 		children = append(children, o.(T))
 	}
 	return children
 }
 
-// Prune deletes the children that List returns, except the children in keep. Prune deletes nothing
-// if CheckOwner fails for a child that it would delete. It also deletes nothing while a child in
-// keep is being deleted, and then returns the same error as Apply. Otherwise Prune continues after
-// an error, and returns all errors.
+// Prune deletes all children of owner that List returns, except the children in keep. If a deletion
+// fails, Prune continues with the remaining children and returns all errors joined.
 //
-// If a child in keep refers to another API version of owner, Prune updates that reference, as Apply
-// does.
+// Prune deletes nothing and returns an error in two cases:
+//
+//   - CheckOwner fails for one of the children to be deleted.
+//   - A child in keep is being deleted. The error is the same as the error that Apply returns for
+//     such a child.
+//
+// Prune also updates the owner reference of each child in keep that refers to a different API
+// version of owner.
 func (s *Set[T]) Prune(ctx context.Context, owner metav1.Object, keep ...T) error {
 	var unwanted, outdated []T
 	keepByName := make(map[cache.ObjectName]T, len(keep))
@@ -57,12 +66,15 @@ func (s *Set[T]) Prune(ctx context.Context, owner metav1.Object, keep ...T) erro
 	for _, child := range s.List(owner) {
 		kept, wanted := keepByName[cache.MetaObjectToName(child)]
 		switch {
-		case child.GetDeletionTimestamp() != nil && wanted && kept.GetUID() == child.GetUID(): // since the caller got it
+		case child.GetDeletionTimestamp() != nil && wanted && kept.GetUID() == child.GetUID():
+			// The deletion of the child started after the caller read it.
 			return s.checkNotTerminating(child)
-		case child.GetDeletionTimestamp() != nil: // it is being deleted already
+		case child.GetDeletionTimestamp() != nil: // already being deleted
 		case !wanted:
 			unwanted = append(unwanted, child)
-		case s.refersToOtherOwnerVersion(child) && s.refersToOtherOwnerVersion(kept): // the result of Apply can be newer than the cache
+		case s.refersToOtherOwnerVersion(child) && s.refersToOtherOwnerVersion(kept):
+			// Check both copies. kept can be the result of an Apply that the cache does not show
+			// yet.
 			outdated = append(outdated, child)
 		}
 	}
@@ -81,12 +93,14 @@ func (s *Set[T]) Prune(ctx context.Context, owner metav1.Object, keep ...T) erro
 	return errors.Join(errs...)
 }
 
-// Delete deletes a child and, in the background, its dependents. It ignores NotFound, and returns a
-// Conflict if the name now belongs to another object.
+// Delete deletes child with background propagation, so the garbage collector deletes its dependents
+// afterward. It returns nil if the child does not exist. It returns a Conflict if a different
+// object now has the child's name.
 func (s *Set[T]) Delete(ctx context.Context, child T) error {
 	err := s.client(child.GetNamespace()).Delete(ctx, child.GetName(), metav1.DeleteOptions{
-		Preconditions:     metav1.NewUIDPreconditions(string(child.GetUID())),
-		PropagationPolicy: new(metav1.DeletePropagationBackground), // a Job orphans its pods by default
+		Preconditions: metav1.NewUIDPreconditions(string(child.GetUID())),
+		// By default, deleting a Job orphans its pods.
+		PropagationPolicy: new(metav1.DeletePropagationBackground),
 	})
 	if apierrors.IsNotFound(err) {
 		return nil

@@ -13,22 +13,30 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// Another writer can replace a configured field by one that cannot coexist with it: a port by one with the same name and
-// another number, or one kind of probe by another. An apply then adds the configured field and keeps the replacement,
-// and the API server rejects the result. An apply only removes fields that its field manager owns. So the Set first makes
-// itself the owner of the replacement, and then applies again.
+// Another writer can replace a configured field with a field that cannot coexist with it. For
+// example, it can replace a port with a port that has the same name and a different number, or an
+// HTTP probe with a TCP probe. This package calls the new field a replacement.
 //
-// Taking ownership is a write that stays even if the second apply fails, and the next apply that succeeds then removes the
-// fields. So the Set takes ownership only after a dry run has shown that the child is valid without the replacements.
+// The next apply adds the configured field again and keeps the replacement, so the API server
+// rejects the result. An apply removes only the fields that its field manager owns. The Set
+// therefore first takes ownership of the replacement, and then applies again.
+//
+// Taking ownership is a separate write, and it persists even if the second apply fails. The next
+// successful apply would then remove the fields. For this reason, the Set takes ownership only
+// after a dry run shows that the child is valid without the replacements.
 
-// reapplyWithoutReplacements retries a patch that was rejected because of replacements. If it was also rejected for any other reason,
-// or that cannot be found out, reapplyWithoutReplacements writes nothing and returns rejection.
+// reapplyWithoutReplacements retries an apply that the API server rejected as invalid. rejection is
+// the error of that apply. The retry removes replacements, which are fields that another writer set
+// in place of configured fields (for example, a TCP probe in place of an HTTP probe).
+//
+// It first checks with a dry run that the child is valid without the replacements. If the child is
+// still invalid, or the check is not possible, it writes nothing and returns rejection.
 func (s *Set[T]) reapplyWithoutReplacements(ctx context.Context, patch *unstructured.Unstructured, rejection error) (none T, _ error) {
 	status, ok := errors.AsType[*apierrors.StatusError](rejection)
 	if !ok || status.ErrStatus.Details == nil {
 		return none, rejection
 	}
-	live, err := s.getLive(ctx, patch) // the cache may lack some managedFields
+	live, err := s.getLive(ctx, patch) // the cached copy can lack some managedFields
 	if err != nil {
 		return none, rejection
 	}
@@ -37,7 +45,9 @@ func (s *Set[T]) reapplyWithoutReplacements(ctx context.Context, patch *unstruct
 		return none, rejection
 	}
 	roots := fieldpath.NewSet(paths...)
-	replacements := within(s.allFields(live), roots).Union(roots) // a rejected default has no field manager
+	// Include the roots themselves, because a rejected field that was defaulted has no field
+	// manager.
+	replacements := within(s.allFields(live), roots).Union(roots)
 	entries := s.takeOwnership(live.GetManagedFields(), replacements, patch.GetAPIVersion())
 	live.SetManagedFields(entries)
 	switch err := s.dryRun(ctx, patch, s.mergeTree(live, patch)); {
@@ -47,7 +57,8 @@ func (s *Set[T]) reapplyWithoutReplacements(ctx context.Context, patch *unstruct
 		return none, rejection
 	}
 
-	live.SetResourceVersion(patch.GetResourceVersion()) // write only to the version whose owner was checked
+	// Write only to the version of the child whose owner reference the caller checked.
+	live.SetResourceVersion(patch.GetResourceVersion())
 	patched, err := s.patchMetadata(ctx, live, "managedFields", entries)
 	if err != nil {
 		return none, err
@@ -56,9 +67,12 @@ func (s *Set[T]) reapplyWithoutReplacements(ctx context.Context, patch *unstruct
 	return s.send(ctx, patch)
 }
 
-// takeOwnership moves fields from all other entries into that of this Set. It modifies entries, and returns them.
+// takeOwnership edits the given managedFields entries so that this Set is the only owner of fields.
+// It modifies entries in place and returns the result. It sends no request.
 func (s *Set[T]) takeOwnership(entries []metav1.ManagedFieldsEntry, fields *fieldpath.Set, apiVersion string) []metav1.ManagedFieldsEntry {
-	if !slices.ContainsFunc(entries, s.isOurs) { // somebody has handed the child over by an owner reference
+	// The Set has no entry yet if another client handed the child over by adding an owner
+	// reference.
+	if !slices.ContainsFunc(entries, s.isOurs) {
 		entries = append(entries, metav1.ManagedFieldsEntry{
 			Manager:    s.fieldManager,
 			Operation:  metav1.ManagedFieldsOperationApply,
@@ -78,7 +92,8 @@ func (s *Set[T]) takeOwnership(entries []metav1.ManagedFieldsEntry, fields *fiel
 	return entries
 }
 
-// mergeTree returns the root mergeNode of a child, which combines the live object, the configuration and the owners of the fields.
+// mergeTree returns the root mergeNode for applying patch to live. The node is the starting point
+// for predicting the result of that apply.
 func (s *Set[T]) mergeTree(live T, patch *unstructured.Unstructured) mergeNode {
 	theirs := fieldpath.NewSet()
 	for _, entry := range live.GetManagedFields() {
@@ -89,8 +104,10 @@ func (s *Set[T]) mergeTree(live T, patch *unstructured.Unstructured) mergeNode {
 	return mergeNode{live: contentOf(live), configured: patch.Object, ours: s.ourFields(live), theirs: theirs}
 }
 
-// dryRun asks the API server whether it accepts the predicted result of patch. It sends that as a JSON patch, because a Set does
-// not need the permission to update. The result has the resourceVersion of patch, so dryRun returns a Conflict if that is stale.
+// dryRun asks the API server whether it would accept the object that is predicted to result from
+// applying patch. root provides the prediction. dryRun sends the object as a JSON patch, so that a
+// Set does not need the update permission. It returns a Conflict if the resourceVersion of patch is
+// stale.
 func (s *Set[T]) dryRun(ctx context.Context, patch *unstructured.Unstructured, root mergeNode) error {
 	var operations []map[string]any
 	for name, field := range root.fields() {
@@ -104,7 +121,7 @@ func (s *Set[T]) dryRun(ctx context.Context, patch *unstructured.Unstructured, r
 	return err
 }
 
-// within returns the fields that are at or below one of roots.
+// within returns the subset of fields whose paths are in roots or are nested under a path in roots.
 func within(fields, roots *fieldpath.Set) *fieldpath.Set {
 	return fields.Difference(fields.RecursiveDifference(roots))
 }

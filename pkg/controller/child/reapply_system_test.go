@@ -10,7 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// injections are what another writer adds beside a configuration. Each has "injected" in its name or value.
+// injections are the fields that another writer adds in addition to the configured fields. Each
+// contains "injected" in its name or value.
 var injections = []string{
 	setField(podSpec+"/containers/-", "{name: injected, image: sidecar, ports: [{containerPort: 81}]}"),
 	setField(podSpec+"/volumes/-", "{name: injected, emptyDir: {}}"),
@@ -20,8 +21,9 @@ var injections = []string{
 	setField(container+"/ports/-", "{name: injected, containerPort: 82}"),
 }
 
-// editedDeployment returns deployment after pairs of old and new texts are replaced. It also gets new fields in the pod and in the
-// container, and new list items. The live child lacks those just as it lacks a field that was replaced.
+// editedDeployment returns deployment with each old text in oldAndNew replaced by the new text that
+// follows it. It also adds fields to the pod and the container, and adds list items. These
+// additions are missing from the live child, just like a field that another writer replaced.
 func editedDeployment(oldAndNew ...string) string {
 	withMore := strings.NewReplacer(
 		"      containers:", "      nodeSelector: {pool: a}\n      containers:",
@@ -43,8 +45,8 @@ func TestReapplyKeepsWhatTheRejectionDoesNotName(t *testing.T) {
 	replacedPort := setField(container+"/ports/0/containerPort", "9090")
 	recreate := []string{"paused: true", "paused: true\n  strategy: {type: Recreate}"}
 	for name, test := range map[string]struct {
-		replacements []string // by another writer
-		edit         []string // of the configuration
+		replacements []string // the changes by another writer
+		edit         []string // the changes to the configuration
 	}{
 		"a switch to Recreate": {edit: recreate},
 		"a replaced port":      {replacements: []string{replacedPort}},
@@ -105,7 +107,7 @@ func TestRejectedApplyWritesNothing(t *testing.T) {
 			f.edit(injections...)
 			f.edit(setField(podSpec+"/containers/1/ports/0/hostPort", "81"),
 				setField(container+"/resources/limits/memory", "1Gi"), setField(container+"/resources/requests", "{cpu: 100m}"))
-			f.edit(setField(container+"/ports/0/containerPort", "9090")) // an eviction could resolve one of the causes
+			f.edit(setField(container+"/ports/0/containerPort", "9090")) // removing this replacement would fix only one of the causes
 			f.syncCache()
 			before := f.live()
 

@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// In the tests of eviction, another writer has replaced the port 80 by a port 9090 with the same name. The API server
-// rejects a Service that has both.
+// In these tests, another writer has replaced port 80 with a port 9090 that has the same name. The
+// API server rejects a Service that contains both ports.
 const (
 	webService = `{apiVersion: v1, kind: Service, spec: {type: ClusterIP, ports: [{name: http, port: 80}]}}`
 

@@ -10,11 +10,14 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// This file decides which fields of a live child may be replacements, as reapply.go calls them. The only evidence is the rejection:
-// each of its causes names a field, and a replacement is always in the innermost list or struct around that field.
+// This file finds the fields of a live child that might be replacements. A replacement is a field
+// that another writer set in place of a configured field (see reapply.go). The only evidence is the
+// Invalid error from the API server. Each cause in that error names a field, and a replacement is
+// always in the innermost list or struct that contains the named field.
 
-// findReplacements returns the paths of the fields and list items that may explain the causes of a rejection. root is the
-// whole child.
+// findReplacements returns the paths of the fields and list items that might have made an apply
+// invalid, because another writer set them in place of configured fields. causes comes from the API
+// server's Invalid error, and root represents the whole child.
 func findReplacements(root mergeNode, causes []metav1.StatusCause) (paths []fieldpath.Path) {
 	for _, cause := range causes {
 		// This splits "spec.ports[1].name" into spec, ports, 1 and name.
@@ -24,14 +27,19 @@ func findReplacements(root mergeNode, causes []metav1.StatusCause) (paths []fiel
 	return paths
 }
 
-// replacementsBelow returns the replacements that explain one cause. names is the path of the rejected field, relative to n.
+// replacementsBelow returns the paths of the fields inside n that might cause one validation error,
+// because another writer set them in place of configured fields. names is the path of the rejected
+// field relative to n, and cause is the type of the error.
 func (n mergeNode) replacementsBelow(names []string, cause metav1.CauseType) []fieldpath.Path {
 	switch {
-	case n.live == nil || n.configured == nil: // only one side has anything here, so nothing conflicts
+	case n.live == nil || n.configured == nil:
+		// The value is missing from the live child or the configuration, so the two cannot clash
+		// here.
 		return nil
 	case isList(n.live):
 		return n.replacementsInList(names, cause)
-	case len(names) == 0: // a rule of a custom resource names the struct that it is attached to
+	case len(names) == 0:
+		// A validation rule of a custom resource reports the struct that the rule is attached to.
 		return n.replacingFields()
 	}
 
@@ -39,16 +47,22 @@ func (n mergeNode) replacementsBelow(names []string, cause metav1.CauseType) []f
 	switch {
 	case len(names) > 1, named.live != nil && named.configured != nil:
 		return named.replacementsBelow(names[1:], cause)
-	case named.live == nil: // the field is rejected because of a sibling, or the API server misspells it, as in "downwarAPI"
+	case named.live == nil:
+		// The named field is not in the live child. Either it was rejected because of a sibling
+		// field, or the API server misspelled its name, as in "downwarAPI".
 		return n.replacingFields()
 	case n.allowsFieldRemoval() && (n.lacksConfiguredField() || !n.isInList()):
-		// Outside of lists, a changed value can also exclude a field, as the strategy Recreate excludes rollingUpdate.
+		// Outside of lists, a changed value can also make another field invalid. For example, the
+		// strategy type Recreate forbids rollingUpdate.
 		return []fieldpath.Path{named.path}
 	}
 	return nil
 }
 
-// replacementsInList is replacementsBelow for a list. names is empty, or begins with an index into the merged list.
+// replacementsInList returns the paths inside the list n that might cause one validation error,
+// because another writer set them in place of configured items or fields. names is the path of the
+// rejected field relative to n. It is empty if the list itself was rejected, and otherwise starts
+// with an index into the merged list.
 func (n mergeNode) replacementsInList(names []string, cause metav1.CauseType) []fieldpath.Path {
 	switch {
 	case len(names) == 0:
@@ -58,7 +72,8 @@ func (n mergeNode) replacementsInList(names []string, cause metav1.CauseType) []
 			value := fieldOf(theirs, names[1])
 			return value != nil && reflect.DeepEqual(value, fieldOf(ours, names[1]))
 		})
-	case len(names) == 2 && cause == metav1.CauseTypeFieldValueRequired: // ports need names as soon as there are two
+	case len(names) == 2 && cause == metav1.CauseTypeFieldValueRequired:
+		// For example, the ports of a Service need names as soon as there are two ports.
 		return n.replacingItems(func(theirs, ours any) bool { return fieldOf(theirs, names[1]) == nil || fieldOf(ours, names[1]) == nil })
 	}
 	items := n.items()
@@ -68,7 +83,10 @@ func (n mergeNode) replacementsInList(names []string, cause metav1.CauseType) []
 	return nil
 }
 
-// replacingItems returns the items of a list that are not configured, and that conflict with a configured item that is absent.
+// replacingItems returns the paths of the items in the live list n that might have replaced a
+// configured item. It considers only live items that are not in the configuration. Such an item is
+// returned if the conflicts function reports true for it and a configured item that is missing from
+// the live list.
 func (n mergeNode) replacingItems(conflicts func(theirs, ours any) bool) (paths []fieldpath.Path) {
 	items := n.items()
 	absent := slices.DeleteFunc(slices.Clone(items), func(item mergeNode) bool { return item.live != nil })
@@ -81,8 +99,12 @@ func (n mergeNode) replacingItems(conflicts func(theirs, ours any) bool) (paths 
 	return paths
 }
 
-// replacingFields returns the fields that other writers have set in a struct and that are not configured, if a configured field
-// is absent. It leaves out lists, such as injected volumes, whose items go only if the API server names the list.
+// replacingFields returns the paths of the fields in the struct n that might have replaced a
+// configured field. These are the fields that other writers own and that the configuration does not
+// set. It returns nil unless a configured field is missing from the live struct.
+//
+// Fields that are lists, such as injected volumes, are never returned. Their items are removed only
+// if the API server's error names the list.
 func (n mergeNode) replacingFields() (paths []fieldpath.Path) {
 	if !n.allowsFieldRemoval() || !n.lacksConfiguredField() {
 		return nil
@@ -95,8 +117,10 @@ func (n mergeNode) replacingFields() (paths []fieldpath.Path) {
 	return paths
 }
 
-// allowsFieldRemoval is false for the child itself, for top-level structs such as spec, and for all metadata. Their fields are
-// unrelated to each other, so the absence of one says nothing about the others.
+// allowsFieldRemoval reports whether Apply is allowed to remove other writers' fields from the
+// struct n to make the child valid. It returns false for the root of the child, for top-level
+// structs such as spec, and for everything in metadata. The fields in those structs are unrelated
+// to each other, so one field cannot be a replacement for another.
 func (n mergeNode) allowsFieldRemoval() bool {
 	return len(n.path) > 1 && *n.path[0].FieldName != "metadata"
 }

@@ -11,19 +11,19 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// getLive reads the object with the name of o from the API server.
+// getLive reads the object with the same namespace and name as o from the API server.
 func (s *Set[T]) getLive(ctx context.Context, o metav1.Object) (T, error) {
 	return s.client(o.GetNamespace()).Get(ctx, o.GetName(), metav1.GetOptions{})
 }
 
-// send sends one server-side apply request.
+// send sends patch as a forced server-side apply request, and returns the resulting child.
 func (s *Set[T]) send(ctx context.Context, patch *unstructured.Unstructured) (T, error) {
 	data, _ := json.Marshal(patch.Object) // cannot fail: it was decoded from JSON
 	child, err := s.client(patch.GetNamespace()).Patch(ctx, patch.GetName(), types.ApplyPatchType, data, metav1.PatchOptions{
 		FieldManager: s.fieldManager,
 		Force:        new(true),
-		// This spares the API server a second parse in search of duplicate keys. Apply still
-		// rejects unknown fields.
+		// With Ignore, the API server does not parse the body a second time to look for duplicate
+		// keys. Server-side apply still rejects unknown fields.
 		FieldValidation: metav1.FieldValidationIgnore,
 	})
 	if err == nil {
@@ -32,7 +32,8 @@ func (s *Set[T]) send(ctx context.Context, patch *unstructured.Unstructured) (T,
 	return child, err
 }
 
-// patchMetadata merges value into one metadata field of exactly this version of child.
+// patchMetadata sends a merge patch that merges value into the given field of the child's metadata.
+// The patch includes the resourceVersion of child, so it fails with a Conflict if child is stale.
 func (s *Set[T]) patchMetadata(ctx context.Context, child T, field string, value any) (none T, _ error) {
 	metadata := map[string]any{"resourceVersion": child.GetResourceVersion(), field: value}
 	data, err := json.Marshal(map[string]any{"metadata": metadata})

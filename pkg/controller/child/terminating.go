@@ -9,16 +9,17 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
-// terminatingError says that the owner has to wait until a child that is being deleted is gone. That deletion is an event, which
-// enqueues the owner.
+// terminatingError reports that a child is being deleted, and that the owner must wait until the
+// deletion completes. The child's delete event then enqueues the owner.
 type terminatingError struct{ message string }
 
 func (e terminatingError) Error() string { return e.message }
 
-// State is for status.FromError.
+// State returns the Waiting state that status.FromError reports for this error.
 func (e terminatingError) State() status.State { return status.Waiting("ChildTerminating", e.message) }
 
-// checkNotTerminating fails for a child that is being deleted. It may go at any moment, so nothing can rely on it.
+// checkNotTerminating returns a terminatingError if child is being deleted. Such a child can
+// disappear at any moment, so the caller must not rely on it.
 func (s *Set[T]) checkNotTerminating(child metav1.Object) error {
 	if child.GetDeletionTimestamp() == nil {
 		return nil

@@ -15,7 +15,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
-// switchTo is the reconcile of an owner that wants one Secret, under a name that it can change.
+// switchTo simulates the reconcile of an owner that needs a single Secret and can change the name
+// of that Secret.
 func (f *fixture) switchTo(set *child.Set[*corev1.Secret], name string) error {
 	applied, err := set.Apply(f.t.Context(), f.owner, corev1ac.Secret(name, f.owner.Namespace))
 	if err != nil {

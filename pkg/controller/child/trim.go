@@ -14,23 +14,31 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// sharedManagedFields is how many different managedFields a Trimmer remembers.
+// sharedManagedFields is the maximum number of distinct managedFields values that a Trimmer
+// remembers.
 const sharedManagedFields = 128
 
-// Trimmer makes cached children smaller. It is safe for concurrent use.
+// Trimmer reduces the memory that cached children use, by dropping the metadata that Apply does not
+// need. It is safe for concurrent use.
 type Trimmer struct {
-	recent *lru.Cache // from the text of managedFields to the slice that all children with that text share
+	// recent maps the text of a managedFields value to a slice that is shared by all children with
+	// that value.
+	recent *lru.Cache
 }
 
-// NewTrimmer returns a Trimmer. Keep one for each child informer, or for all of a controller.
+// NewTrimmer returns a new Trimmer. Use one Trimmer for each child informer, or share one among all
+// the informers of a controller.
 func NewTrimmer() *Trimmer {
 	return &Trimmer{recent: lru.New(sharedManagedFields)}
 }
 
-// TrimMetadata drops the annotations and managedFields that Apply does not read. Call it from the Transform of a child
-// informer to save memory. For the core, apps and batch groups, the Transform may also drop everything outside of the
-// metadata that is not in Set.Retain. It must not modify the resulting managedFields, which objects share. Never pass a
-// trimmed object to a client's Update.
+// TrimMetadata removes the annotations and managedFields that Apply does not read from o. Call it
+// from the Transform of a child informer to save memory.
+//
+// For kinds in the core, apps and batch groups, the Transform can also drop every field outside of
+// the metadata, except the fields in Set.Retain. The Transform must not modify the managedFields
+// that TrimMetadata sets, because several objects share them. Never pass a trimmed object to a
+// client's Update method.
 func (t *Trimmer) TrimMetadata(o informer.Object) {
 	o.SetManagedFields(t.intern(trimManagedFields(o)))
 
@@ -43,12 +51,13 @@ func (t *Trimmer) TrimMetadata(o informer.Object) {
 	o.SetAnnotations(annotations)
 }
 
-// trimManagedFields returns the entries that Apply reads. It leaves out the two things in which the entries of similar
-// children differ, their time and the UID of the owner, so that those children can share them.
+// trimManagedFields returns the managedFields entries of o that Apply reads. It clears the
+// timestamp and the owner's UID in each entry. Similar children differ only in these two values, so
+// they can then share the same entries in memory.
 func trimManagedFields(o metav1.Object) (kept []metav1.ManagedFieldsEntry) {
 	controller := metav1.GetControllerOfNoCopy(o)
 	if controller == nil {
-		return nil // Apply reads such an object from the API server
+		return nil // Apply reads an object without a controller from the API server
 	}
 	for _, entry := range o.GetManagedFields() {
 		if entry.Subresource != "status" {
@@ -59,13 +68,17 @@ func trimManagedFields(o metav1.Object) (kept []metav1.ManagedFieldsEntry) {
 	return kept
 }
 
-// withoutOwnerUID returns fields with an empty UID in the key of one owner reference, or unchanged if there is no such key.
-// The key itself stays, or the list would look atomic, and Apply would miss the loss of a configured owner reference.
+// withoutOwnerUID returns a copy of fields in which the given UID is replaced with "" in the key of
+// the owner reference. It returns fields unchanged if there is no such key. The key must not be
+// removed entirely, because the list of owner references would then look atomic. Apply would no
+// longer notice when another writer removes a configured owner reference.
 //
-// It reads only as far as that key. Parsing and encoding all fields would make TrimMetadata five times as slow.
+// withoutOwnerUID reads the JSON only up to that key. Parsing and encoding all fields would make
+// TrimMetadata five times as slow.
 func withoutOwnerUID(fields *metav1.FieldsV1, uid types.UID) *metav1.FieldsV1 {
 	data := fields.GetRawBytes()
-	decoder := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true)) // the check would allocate
+	// Allow duplicate names, because checking for them would allocate.
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true))
 	var start, end int64
 	for _, key := range []string{"f:metadata", "f:ownerReferences", `k:{"uid":"` + string(uid) + `"}`} {
 		var found bool
@@ -76,8 +89,9 @@ func withoutOwnerUID(fields *metav1.FieldsV1, uid types.UID) *metav1.FieldsV1 {
 	return metav1.NewFieldsV1(string(data[:start]) + strconv.Quote(`k:{"uid":""}`) + string(data[end:]))
 }
 
-// findKey reads the JSON object that is next in decoder up to key, and returns the offsets of that key with its quotes.
-// The value of the key is then next. In invalid JSON, nothing is found.
+// findKey reads the next JSON object from decoder until it reaches the given key. It returns the
+// start and end offsets of the key, including its quotes, and leaves decoder positioned at the
+// key's value. found is false if the key is missing or the JSON is invalid.
 func findKey(decoder *jsontext.Decoder, key string) (start, end int64, found bool) {
 	if token, err := decoder.ReadToken(); err != nil || token.Kind() != '{' {
 		return 0, 0, false
@@ -97,7 +111,9 @@ func findKey(decoder *jsontext.Decoder, key string) (start, end int64, found boo
 	return 0, 0, false
 }
 
-// intern returns an equal slice that another object already has, or else entries.
+// intern deduplicates managedFields in memory. If the Trimmer recently saw a slice that is equal to
+// entries, intern returns that slice. Otherwise it returns entries, and remembers the slice unless
+// it is too large.
 func (t *Trimmer) intern(entries []metav1.ManagedFieldsEntry) []metav1.ManagedFieldsEntry {
 	var text strings.Builder
 	for _, e := range entries {

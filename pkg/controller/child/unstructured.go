@@ -13,18 +13,25 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// Unstructured is a configuration of any kind for Apply. Decode YAML or JSON into it, or convert an object:
-// Unstructured(object.Object). Apply does not modify it, and accepts numbers of any Go type.
+// Unstructured is an apply configuration for an object of any kind. To get one, decode YAML or JSON
+// into it, or convert an unstructured object with Unstructured(object.Object). Apply does not
+// modify it, and accepts numbers of any Go type in it.
 //
-// A field that is null, as a template renders "annotations:" without entries, counts as absent. So null cannot be stored
-// in a custom resource. Only a key of a ConfigMap or Secret stays, with an empty value.
+// Apply treats a null field as absent, because templates often render null, for example
+// "annotations:" with no entries. As a result, Apply cannot store null in a custom resource. The
+// exception is a null value in the data of a ConfigMap or Secret, which is stored as an empty
+// value.
 type Unstructured map[string]any
 
 // IsApplyConfiguration implements runtime.ApplyConfiguration.
 func (Unstructured) IsApplyConfiguration() {}
 
-// normalize returns a copy of a child or a configuration on which the accessors of unstructured work. They fail silently
-// on a null or a value of the wrong type, and DeepCopy panics on an int. It also returns the JSON of the original.
+// normalize converts a child or an apply configuration to an unstructured copy that contains only
+// JSON types and no null fields. It also returns the JSON encoding of original. It returns a
+// terminal error if original cannot be encoded, or if a label or annotation is not a string.
+//
+// The conversion is needed because the accessors of Unstructured fail silently on a null or a value
+// of the wrong type, and DeepCopy panics on an int.
 func normalize(original any) (*unstructured.Unstructured, []byte, error) {
 	child := &unstructured.Unstructured{}
 	data, err := json.Marshal(original)
@@ -50,7 +57,8 @@ func normalize(original any) (*unstructured.Unstructured, []byte, error) {
 	return child, data, nil
 }
 
-// keepKeysWithoutValue replaces null by "" in the data of a ConfigMap or Secret. A pod does not start without its key.
+// keepKeysWithoutValue replaces null values with "" in the data of a ConfigMap or Secret, so that
+// their keys are not dropped. A pod that refers to a missing key does not start.
 func keepKeysWithoutValue(content map[string]any) {
 	for _, field := range []string{"data", "binaryData", "stringData"} {
 		values, _ := content[field].(map[string]any)
@@ -62,8 +70,9 @@ func keepKeysWithoutValue(content map[string]any) {
 	}
 }
 
-// moveStringData moves the stringData of a Secret to its data. The API server would do that too, but without recording
-// a field manager, so the keys would never be reverted or removed.
+// moveStringData moves the entries in the stringData of a Secret to its data. The API server would
+// do the same, but it would not record a field manager for the keys in data. Apply could then never
+// revert or remove those keys.
 func moveStringData(content map[string]any) {
 	values, found := content["stringData"].(map[string]any)
 	if !found {
@@ -71,13 +80,18 @@ func moveStringData(content map[string]any) {
 	}
 	for key, value := range values {
 		encoded := base64.StdEncoding.EncodeToString(fmt.Append(nil, value))
-		_ = unstructured.SetNestedField(content, encoded, "data", key) // fails only if data is no map, which the API server reports
+		// This fails only if data is not a map. The API server reports that mistake.
+		_ = unstructured.SetNestedField(content, encoded, "data", key)
 	}
 	delete(content, "stringData")
 }
 
-// dropUnset removes the fields that are null, at any depth. An apply would take such a field away from other writers.
-// It also removes the empty protocol of a port. That is a list key with a default, so the next apply would add the port again.
+// dropUnset recursively removes null fields from value, because applying a null field would take
+// the field away from other writers.
+//
+// It also removes the protocol of a port if the protocol is "". The protocol is part of the port's
+// list key and has a default. An empty protocol would not match the stored port, so the next apply
+// would add the port again.
 func dropUnset(value any) {
 	switch value := value.(type) {
 	case map[string]any:
@@ -110,11 +124,13 @@ func isEmpty(value any) bool {
 
 // contentOf returns the fields of an object as maps and slices. The result may share memory with o.
 func contentOf(o informer.Object) map[string]any {
-	content, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o) // cannot fail: it was decoded from a response
+	// This cannot fail, because o was decoded from a response.
+	content, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
 	return content
 }
 
-// lookUp returns the value at path. A path that leads through anything but maps is not found.
+// lookUp returns the value at path in content. found is false if the value is missing, or if one of
+// its parents is not a map.
 func lookUp(content map[string]any, path []string) (value any, found bool) {
 	value, found, err := unstructured.NestedFieldNoCopy(content, path...)
 	return value, found && err == nil
