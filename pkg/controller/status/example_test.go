@@ -12,10 +12,12 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
-// The last step of a Reconcile.
+// This example shows how Reconcile writes the status as its last step.
 func Example() {
 	app := &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web", Generation: 1}}
-	client := &fakeClient{} // in a controller, a generated client such as clientset.PlatformV1alpha1().WebApps("prod")
+	// A real controller uses a generated client, such as
+	// clientset.PlatformV1alpha1().WebApps("prod").
+	client := &fakeClient{}
 	events := record.NewFakeRecorder(1)
 
 	changed := app.DeepCopy()

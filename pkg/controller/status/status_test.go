@@ -167,7 +167,8 @@ func TestDependenciesNotFoundIsZeroWithoutAMessage(t *testing.T) {
 	}
 }
 
-// An embedder's type may have a pointer for its status, or conditions of its own. Some objects have no Go type.
+// A user's API type can have a pointer as its status, or its own condition type. Some objects have
+// no Go type at all.
 func TestConditionsReadsAnyType(t *testing.T) {
 	type withPointer struct {
 		metav1.ObjectMeta
