@@ -17,14 +17,14 @@ func Example() {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker", Finalizers: []string{"example.com/other"}}}
 	nodes := fake.NewClientset(node).CoreV1().Nodes()
 
-	// Add the finalizer before you create what it protects.
+	// Add the finalizer before you create anything that needs to be cleaned up.
 	node, err := finalizer.Add(ctx, nodes, node, "example.com/dns")
 	if err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println(node.Finalizers)
 
-	// Remove it once the object has a deletionTimestamp and you have cleaned up.
+	// Remove the finalizer when the object has a deletionTimestamp and you have cleaned up.
 	if err := finalizer.Remove(ctx, nodes, node, "example.com/dns"); err != nil {
 		log.Fatal(err)
 	}
