@@ -7,14 +7,14 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// The kinds of containers, as a Summary names them.
+// These constants are the kinds of containers, spelled as they appear in Problem.Summary.
 const (
 	appContainer     = "container"
 	initContainer    = "init container"
-	sidecarContainer = "sidecar container" // an init container that runs for as long as the pod does
+	sidecarContainer = "sidecar container" // an init container that keeps running
 )
 
-// container is the spec and the status of one container of a pod.
+// container holds the spec and the status of one container of a pod.
 type container struct {
 	kind   string
 	spec   corev1.Container
@@ -23,7 +23,8 @@ type container struct {
 
 func (c container) String() string { return c.kind + " " + c.status.Name }
 
-// containersOf returns the containers on which the kubelet has reported, init containers and sidecars first.
+// containersOf returns the containers of pod for which the kubelet has reported a status. Init
+// containers and sidecars come first.
 func containersOf(pod *corev1.Pod) (all []container) {
 	for _, status := range pod.Status.InitContainerStatuses {
 		c := container{kind: initContainer, spec: specNamed(pod.Spec.InitContainers, status.Name), status: status}
@@ -38,7 +39,8 @@ func containersOf(pod *corev1.Pod) (all []container) {
 	return all
 }
 
-// specNamed returns the zero value if no container has that name.
+// specNamed returns the container in specs with the given name, or the zero value if there is no
+// such container.
 func specNamed(specs []corev1.Container, name string) corev1.Container {
 	if n := slices.IndexFunc(specs, func(c corev1.Container) bool { return c.Name == name }); n >= 0 {
 		return specs[n]

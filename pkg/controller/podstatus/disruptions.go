@@ -12,9 +12,12 @@ import (
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 )
 
-// Disruptions lists the pods that match a label selector, in one request, and returns what has happened to them in the last
-// 10 minutes that [Problems] no longer shows, latest first: the restarts of containers that are ready again, and evictions.
-// A workload that is Ready between two of these looks healthy otherwise. The only error is that of the request.
+// Disruptions returns the evictions and container restarts of the last 10 minutes for the pods that
+// match the label selector, most recent first. It includes a restart only if the container is ready
+// again. [Problems] does not report these disruptions, so a workload that is Ready between two of
+// them would otherwise look healthy.
+//
+// Disruptions sends one list request, and returns an error only if that request fails.
 func Disruptions(ctx context.Context, client coreclient.PodInterface, selector string) ([]Problem, error) {
 	list, err := client.List(ctx, metav1.ListOptions{LabelSelector: selector, Limit: maxPods})
 	if err != nil {
@@ -33,14 +36,16 @@ func Disruptions(ctx context.Context, client coreclient.PodInterface, selector s
 	return all, nil
 }
 
-// findEviction recognizes a pod that was evicted or preempted, or that the kubelet has rejected or terminated.
+// findEviction returns a Problem if pod was evicted or preempted, or if the kubelet rejected or
+// terminated it. Otherwise found is false.
 func findEviction(pod *corev1.Pod) (_ Problem, found bool) {
 	if target := condition(pod, corev1.DisruptionTarget); target.Status == corev1.ConditionTrue {
 		p := Problem{Summary: join("evicted", target.Reason), Detail: target.Message, Since: target.LastTransitionTime.Time}
 		return p.forPod(pod, ""), true
 	}
-	// The kubelet sets no such condition on a pod that has exceeded a limit of its own, such as that of an emptyDir. It may not set a
-	// reason either, and the phase is Succeeded if the containers have exited with 0.
+	// The kubelet does not set DisruptionTarget on a pod that exceeded one of its own limits, such
+	// as the size limit of an emptyDir. It might not set a reason either, and the phase is
+	// Succeeded if the containers exited with code 0.
 	hasEnded := pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
 	shouldRun := pod.Spec.RestartPolicy == corev1.RestartPolicyAlways && pod.DeletionTimestamp == nil
 	if !hasEnded || !shouldRun {
@@ -53,7 +58,8 @@ func findEviction(pod *corev1.Pod) (_ Problem, found bool) {
 	return p.forPod(pod, ""), true
 }
 
-// findRestarts returns a Problem for each container or sidecar that is ready, and has been restarted.
+// findRestarts returns a Problem for each container or sidecar of pod that was restarted and is
+// ready again.
 func findRestarts(pod *corev1.Pod) (restarts []Problem) {
 	for _, c := range containersOf(pod) {
 		exit := c.status.LastTerminationState.Terminated

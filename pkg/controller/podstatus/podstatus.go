@@ -1,4 +1,6 @@
-// Package podstatus says why the pods of a workload are not ready, or have not been lately, for a condition or for explain:
+// Package podstatus explains why the pods of a workload are not ready, or why they were recently
+// disrupted. The results are meant for the message of a condition, or for the reports of package
+// explain:
 //
 //	problems, err := podstatus.Problems(ctx, kube.CoreV1().Pods(namespace), "app=web")
 //	if err == nil && len(problems) > 0 {
@@ -7,9 +9,12 @@
 //
 // # Limits
 //
-// Only pods are read, not Events. A volume that cannot be mounted, or the output of a failed probe, shows only there:
-// a Problem then has the pod's state and the command that prints its Events. Only the first 500 pods are examined.
-// A pod that is evicted through the Eviction API, as by a drain, is deleted, and leaves nothing to find once it has terminated.
+//   - The package reads only pods, not Events. Some causes appear only in Events, such as a volume
+//     that cannot be mounted or the output of a failed probe. In these cases, a Problem contains
+//     the state of the pod and a command that prints its Events.
+//   - Only the first 500 pods are examined.
+//   - The Eviction API, which kubectl drain uses, deletes the pod. Such an eviction can no longer
+//     be reported after the pod terminates.
 package podstatus
 
 import (
@@ -27,32 +32,44 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// maxPods bounds the size of a response.
+// maxPods is the maximum number of pods that a list request returns. It limits the size of the
+// response.
 const maxPods = 500
 
-// Problem is why one pod is not ready, or was not. Summary and Detail quote untrusted text: pass them through status.Sanitize.
+// Problem describes why a pod is not ready, or how it was recently disrupted. Summary and Detail
+// contain untrusted text, so pass them through status.Sanitize before you show them.
 type Problem struct {
 	// Pod is the name of the pod.
 	Pod string
-	// Summary starts with the cause, so that it may be cut off, and ends with "(container NAME of pod NAME)." or "(pod NAME).".
-	// It stays the same while the kubelet or the scheduler retries.
+	// Summary describes the problem in one sentence. It starts with the cause, so it is still
+	// useful when truncated. It ends with "(container NAME of pod NAME)." or "(pod NAME).". It does
+	// not change while the kubelet or the scheduler retries.
 	Summary string
-	// Detail is what the pod reports besides, or advice, or empty. It may be long, and change with each retry.
+	// Detail contains additional information from the pod's status, or advice. It can be empty or
+	// long, and it can change with each retry.
 	Detail string
-	// Command is a kubectl command that shows more. It contains only names that the API server has validated.
+	// Command is a kubectl command that shows more information. It contains only names that the API
+	// server has validated.
 	Command string
-	// Failing is false if the pod may just be slow to start.
+	// Failing is true if the pod shows a definite failure, such as a crash. It is false if the pod
+	// might only be slow to start, and for the evictions that [Disruptions] reports.
 	Failing bool
-	// Since is when the pod was created or, for [Disruptions], when it was disrupted.
+	// Since is the creation time of the pod. In the results of [Disruptions], it is the time of the
+	// disruption.
 	Since time.Time
 }
 
-// String returns the Summary and the Detail.
+// String returns the Summary followed by the Detail.
 func (p Problem) String() string { return strings.TrimSpace(p.Summary + " " + p.Detail) }
 
-// Problems lists the pods that match a label selector, in one request, and returns the problems that matter most, oldest
-// pod first. Those of the latest ReplicaSet hide those of earlier ones, and then failing pods hide slow ones. Pods that
-// have ended or are being deleted do not count. The only error is that of the request.
+// Problems returns the most relevant problems of the pods that match the label selector, ordered
+// from the oldest pod to the newest. It ignores pods that are ready, have terminated, or are being
+// deleted.
+//
+// If pods of the latest ReplicaSet have problems, Problems considers only that ReplicaSet. If any
+// of the considered pods is failing, Problems omits the pods that might only be slow to start.
+//
+// Problems sends one list request, and returns an error only if that request fails.
 func Problems(ctx context.Context, client coreclient.PodInterface, selector string) ([]Problem, error) {
 	list, err := client.List(ctx, metav1.ListOptions{
 		LabelSelector: selector,
@@ -73,8 +90,11 @@ func Problems(ctx context.Context, client coreclient.PodInterface, selector stri
 	return problems, nil
 }
 
-// podsOfLatestReplicaSet takes pods from old to new, and returns those of the ReplicaSet that appears last. The newest pod
-// would be a worse guide, because an earlier ReplicaSet replaces its evicted pods too.
+// podsOfLatestReplicaSet returns the pods that belong to the latest ReplicaSet. pods must be sorted
+// from oldest to newest.
+//
+// The latest ReplicaSet is the one whose oldest pod was created last. The newest pod does not
+// reliably identify it, because an older ReplicaSet also creates new pods to replace evicted pods.
 func podsOfLatestReplicaSet(pods []corev1.Pod) []corev1.Pod {
 	byHash, latest := map[string][]corev1.Pod{}, ""
 	for _, p := range pods {
@@ -87,7 +107,8 @@ func podsOfLatestReplicaSet(pods []corev1.Pod) []corev1.Pod {
 	return byHash[latest]
 }
 
-// diagnoseAll returns the problems of the failing pods or, without any, those of the slow ones.
+// diagnoseAll returns a Problem for each failing pod. If no pod is failing, it returns a Problem
+// for each pod that is not ready yet.
 func diagnoseAll(pods []corev1.Pod) []Problem {
 	var failing, slow []Problem
 	for _, pod := range pods {
@@ -107,8 +128,9 @@ func diagnoseAll(pods []corev1.Pod) []Problem {
 	return slow
 }
 
-// diagnose returns the Problem of a pod that is not ready. It blames the scheduler, or else the first failing container, or else the
-// first slow one.
+// diagnose returns the Problem of a pod that is not ready. If the pod cannot be scheduled, the
+// Problem reports the scheduler's reason. Otherwise it describes the first failing container or, if
+// no container is failing, the first container that is not ready yet.
 func diagnose(pod *corev1.Pod) Problem {
 	if scheduled := condition(pod, corev1.PodScheduled); scheduled.Status == corev1.ConditionFalse {
 		cause := join(cmp.Or(scheduled.Reason, "not scheduled"), withoutNodeCounts(scheduled.Message))
@@ -116,7 +138,7 @@ func diagnose(pod *corev1.Pod) Problem {
 	}
 	var slow Problem
 	for _, c := range containersOf(pod) {
-		if c.status.Ready { // also an init container that has completed
+		if c.status.Ready { // also true for an init container that has completed
 			continue
 		}
 		p := findContainerCause(pod, c).forPod(pod, c.String())
@@ -125,12 +147,15 @@ func diagnose(pod *corev1.Pod) Problem {
 		}
 		slow = cmp.Or(slow, p)
 	}
-	// No container is to blame before the kubelet's first report, with a readiness gate, or on a node that is lost.
+	// A pod can be unready even if no container is reported as unready. This happens before the
+	// kubelet's first report, with a readiness gate, or on an unreachable node.
 	ready := condition(pod, corev1.PodReady)
 	return cmp.Or(slow, Problem{Summary: fmt.Sprintf("not ready in phase %s", pod.Status.Phase), Detail: ready.Message}.forPod(pod, ""))
 }
 
-// forPod completes a Problem whose Summary is only the cause. container is "" if the cause is in none.
+// forPod returns a copy of p with the details of pod filled in. It sets Pod, appends the names of
+// the container and the pod to Summary, and defaults Command and Since. container is empty if the
+// problem does not concern a specific container.
 func (p Problem) forPod(pod *corev1.Pod, container string) Problem {
 	place := "pod " + pod.Name
 	if container != "" {
@@ -143,19 +168,24 @@ func (p Problem) forPod(pod *corev1.Pod, container string) Problem {
 	return p
 }
 
-// findContainerCause is for a container that is not ready.
+// findContainerCause returns a Problem that explains why the container c is not ready. The caller
+// adds the names of the pod and the container with forPod.
 func findContainerCause(pod *corev1.Pod, c container) Problem {
 	waiting := ptr.Deref(c.status.State.Waiting, corev1.ContainerStateWaiting{})
 	starting := waiting.Reason == "" || waiting.Reason == "ContainerCreating" || waiting.Reason == "PodInitializing"
 	exit := recentExit(c.status)
 
 	switch {
-	case waiting.Reason == "ErrImagePull", waiting.Reason == "ImagePullBackOff": // the two alternate
+	case waiting.Reason == "ErrImagePull", waiting.Reason == "ImagePullBackOff":
+		// The kubelet alternates between these two reasons.
 		return Problem{Summary: "cannot pull the image " + c.status.Image, Detail: join(waiting.Reason, waiting.Message), Failing: true}
 	case exit != nil && (starting || waiting.Reason == "CrashLoopBackOff" || waiting.Reason == "RunContainerError"):
-		// A crash loop goes through running, terminated and waiting. Only the exit is the same in all three.
+		// A container in a crash loop cycles through running, terminated and waiting. Report its
+		// last exit, which is the same in all three states.
 		return describeExit(pod, c, exit)
-	case waiting.Reason == "CreateContainerConfigError": // the message names a Secret or a key, and has nothing that varies
+	case waiting.Reason == "CreateContainerConfigError":
+		// The message names the Secret or the key and does not change between retries, so it can be
+		// part of the Summary.
 		return Problem{Summary: join(waiting.Message, waiting.Reason), Detail: configAdvice(waiting.Message), Failing: true}
 	case !starting:
 		return Problem{Summary: waiting.Reason, Detail: waiting.Message, Failing: true}
@@ -171,15 +201,20 @@ func findContainerCause(pod *corev1.Pod, c container) Problem {
 	return Problem{Summary: "running, but not ready"}
 }
 
-// describeExit is for a container that should have kept running, or an init container that has failed.
+// describeExit returns a Problem that describes an unexpected exit of the container c. c is either
+// a container that should have kept running, or an init container that failed.
 func describeExit(pod *corev1.Pod, c container, exit *corev1.ContainerStateTerminated) Problem {
 	p := Problem{Summary: fmt.Sprint("exits with code ", exit.ExitCode), Detail: exit.Message, Failing: true}
-	if exit.Reason != "Error" && exit.Reason != "Completed" { // these only repeat the code, and the second sounds like a success
+	// The reasons Error and Completed add nothing to the exit code, and Completed sounds like a
+	// success.
+	if exit.Reason != "Error" && exit.Reason != "Completed" {
 		p.Summary = join(p.Summary, exit.Reason)
 	}
 	if exit.Reason != "OOMKilled" && (c.spec.LivenessProbe != nil || c.spec.StartupProbe != nil) {
 		p.Summary += ", by itself or after a failed liveness or startup probe"
-		return p // only the Events, which the default Command prints, say whether the kubelet has stopped it
+		// Only the Events show whether the kubelet stopped the container, so keep the default
+		// Command, which prints them.
+		return p
 	}
 	if exit.ExitCode == 0 {
 		p.Summary += ", but must keep running"
@@ -188,8 +223,10 @@ func describeExit(pod *corev1.Pod, c container, exit *corev1.ContainerStateTermi
 	return p
 }
 
-// describeProbe is for a probe that keeps its container from being ready. It names the port, which is all that a user knows of a
-// probe that a controller has added.
+// describeProbe returns a Problem for a probe that has not succeeded and keeps its container from
+// becoming ready. The Summary includes the port of the probe, because a user might know only the
+// port if a controller added the probe. declared lists the ports of the container, and is used to
+// resolve a named port.
 func describeProbe(name string, probe *corev1.Probe, declared []corev1.ContainerPort) Problem {
 	var port, advice string
 	switch {
@@ -211,10 +248,11 @@ func describeProbe(name string, probe *corev1.Probe, declared []corev1.Container
 	return Problem{Summary: fmt.Sprintf("%s on port %s does not pass", name, port), Detail: advice}
 }
 
-// backoffReset is how long a container has to run until the kubelet forgets that it has crashed.
+// backoffReset is how long a container must run before the kubelet resets its crash loop backoff.
 const backoffReset = 10 * time.Minute
 
-// recentExit returns how a container has last exited, or nil if it never has, or has run for backoffReset since.
+// recentExit returns the state of the container's most recent termination. It returns nil if the
+// container never terminated, or if it has been running for longer than backoffReset.
 func recentExit(c corev1.ContainerStatus) *corev1.ContainerStateTerminated {
 	if c.State.Running != nil && time.Since(c.State.Running.StartedAt.Time) > backoffReset {
 		return nil
@@ -222,7 +260,8 @@ func recentExit(c corev1.ContainerStatus) *corev1.ContainerStateTerminated {
 	return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 }
 
-// configAdvice returns the way out if the kubelet's message is about a missing Secret, ConfigMap or key, and otherwise "".
+// configAdvice returns advice for the user if the kubelet's message reports a missing Secret,
+// ConfigMap or key. It returns "" for any other message.
 func configAdvice(message string) string {
 	if strings.HasSuffix(message, " not found") || strings.HasPrefix(message, "couldn't find key ") {
 		return "Create what is missing, or change the spec."
@@ -230,8 +269,10 @@ func configAdvice(message string) string {
 	return ""
 }
 
-// withoutNodeCounts reduces the scheduler's "0/3 nodes are available: 1 Insufficient memory, 2 Insufficient cpu. preemption: ..."
-// to its reasons, since the counts change whenever a node comes or goes. It returns any other message as it is.
+// withoutNodeCounts extracts the reasons from a scheduler message and drops the node counts, which
+// change whenever a node is added or removed. For example, "0/3 nodes are available: 1 Insufficient
+// memory, 2 Insufficient cpu. preemption: ..." becomes "Insufficient cpu, Insufficient memory". A
+// message in any other format is returned unchanged.
 func withoutNodeCounts(message string) string {
 	_, counted, found := strings.Cut(message, " nodes are available: ")
 	if !found {
@@ -246,7 +287,8 @@ func withoutNodeCounts(message string) string {
 	return strings.Join(reasons, ", ")
 }
 
-// condition returns the zero value if the pod has none of that type.
+// condition returns the pod's condition of the given type, or the zero value if the pod has no such
+// condition.
 func condition(pod *corev1.Pod, conditionType corev1.PodConditionType) corev1.PodCondition {
 	for _, c := range pod.Status.Conditions {
 		if c.Type == conditionType {
@@ -256,7 +298,8 @@ func condition(pod *corev1.Pod, conditionType corev1.PodConditionType) corev1.Po
 	return corev1.PodCondition{}
 }
 
-// join puts a colon between two parts, unless one is empty.
+// join returns first and second separated by ": ". If either string is empty, it omits the
+// separator.
 func join(first, second string) string {
 	if first == "" || second == "" {
 		return first + second

@@ -79,7 +79,8 @@ func TestMissingSecretIsReportedWithTheWayOut(t *testing.T) {
 }
 
 func TestProblemsPicksThePodsThatMatter(t *testing.T) {
-	// A pod's name is its ReplicaSet and its state. They are listed in the order of their creation.
+	// The name of each pod consists of its ReplicaSet and its state. The pods are listed in the
+	// order of their creation.
 	for name, test := range map[string]struct{ pods, want []string }{
 		"all are ready":                         {pods: []string{"v1-ready"}},
 		"a pod that is deleted":                 {pods: []string{"v1-deleted"}},
