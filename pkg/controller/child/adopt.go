@@ -34,7 +34,7 @@ func (s *Set[T]) checkControl(ctx context.Context, child T, owner metav1.Object)
 	}
 	err := apierrors.NewAlreadyExists(resource, child.GetName())
 	err.ErrStatus.Message += fmt.Sprintf(", controlled by %s and not by %s %s. It may be in use, so it is left alone. %s",
-		controlledBy, s.ownerKind.Kind, owner.GetName(), cmp.Or(s.AlreadyExistsAdvice, "Choose another name, or ask whoever runs it."))
+		controlledBy, s.ownerKind.Kind, owner.GetName(), cmp.Or(s.AlreadyExistsAdvice, "Choose another name, or contact its maintainer."))
 	return err
 }
 

@@ -40,8 +40,9 @@ func (s *Set[T]) contestedError(child T, field, manager string) error {
 	return &apierrors.StatusError{ErrStatus: metav1.Status{
 		Code:   http.StatusUnprocessableEntity,
 		Reason: reasonContested,
-		Message: fmt.Sprintf("%v %q: %s keeps changing %s, so it is reverted less and less often. Let only one of the two set it. "+
-			"This clears when a revert has lasted %.0f minutes, or when the spec of the %s changes.",
+		Message: fmt.Sprintf("%v %q: %s keeps changing %s, so it is reverted less and less often. "+
+			"Make sure that only one writer sets this field. "+
+			"This error clears when a reverted value stays unchanged for %.0f minutes, or when the spec of the %s changes.",
 			s.cached, child.GetName(), describeWriter(manager), field, quietPeriod.Minutes(), s.ownerKind.Kind),
 	}}
 }

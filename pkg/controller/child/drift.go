@@ -101,7 +101,8 @@ func (s *Set[T]) recordRevert(owner metav1.Object, child T, drifts []drift) {
 		return
 	}
 	s.Events.Event(object, corev1.EventTypeWarning, "Reverted", status.Sanitize(fmt.Sprintf(
-		"%v %q: reverted %s. Change the %s instead, or pause it with the annotation %s=REASON. Fields that were added are still there.",
+		"%v %q: reverted %s. Change the %s instead, or pause it with the annotation %s=REASON. "+
+			"Fields that other writers added were kept.",
 		s.cached, child.GetName(), changes, s.ownerKind.Kind, pause.Annotation)))
 }
 

@@ -32,7 +32,7 @@ func (s *Set[T]) setNamespace(child, owner metav1.Object) error {
 	case child.GetNamespace() == "":
 		child.SetNamespace(owner.GetNamespace())
 	case owner.GetNamespace() != "" && child.GetNamespace() != owner.GetNamespace():
-		return controller.TerminalError(fmt.Errorf("metadata.namespace of a child must be its owner's, %q: "+
+		return controller.TerminalError(fmt.Errorf("metadata.namespace of a child must be %q, the namespace of its owner: "+
 			"track objects in other namespaces by a label", owner.GetNamespace()))
 	}
 	return nil

@@ -24,9 +24,9 @@ func (s *Set[T]) checkNotTerminating(child metav1.Object) error {
 	if child.GetDeletionTimestamp() == nil {
 		return nil
 	}
-	message := fmt.Sprintf("%v %q is being deleted, and can be created again only once it is gone", s.cached, child.GetName())
+	message := fmt.Sprintf("%v %q is being deleted, and cannot be created again until the deletion completes", s.cached, child.GetName())
 	if finalizers := child.GetFinalizers(); len(finalizers) > 0 {
-		message += ". It waits for the finalizer " + strings.Join(finalizers, ", ")
+		message += ". The deletion is waiting for the finalizer " + strings.Join(finalizers, ", ")
 	}
 	return terminatingError{message}
 }

@@ -77,8 +77,8 @@ func TestOwnerWaitsForAChildThatAFinalizerHolds(t *testing.T) {
 
 	err := f.switchTo(set, "one")
 
-	const message = `secrets "one" is being deleted, and can be created again only once it is gone. ` +
-		"It waits for the finalizer example.com/hold"
+	const message = `secrets "one" is being deleted, and cannot be created again until the deletion completes. ` +
+		"The deletion is waiting for the finalizer example.com/hold"
 	if err == nil || status.FromError(err) != status.Waiting("ChildTerminating", message) {
 		t.Errorf("got the error %v, want one that is Waiting, with the message %q", err, message)
 	}

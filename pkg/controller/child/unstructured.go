@@ -51,7 +51,7 @@ func normalize(original any) (*unstructured.Unstructured, []byte, error) {
 	for _, field := range []string{"labels", "annotations"} {
 		if _, _, err := unstructured.NestedStringMap(child.Object, "metadata", field); err != nil {
 			return nil, nil, controller.TerminalError(
-				fmt.Errorf("metadata.%s of a child must be a map of strings, so quote numbers and booleans: %w", field, err))
+				fmt.Errorf("metadata.%s of a child must be a map of strings (put numbers and booleans in quotes): %w", field, err))
 		}
 	}
 	return child, data, nil
