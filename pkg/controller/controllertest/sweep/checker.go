@@ -27,15 +27,15 @@ func newChecker(r *run, res *result) *checker {
 // currentState returns the normalized state of the run's objects.
 func (c *checker) currentState() compare.State {
 	snapshot := compare.Snapshot{
-		Objects: c.recorder.history().latest(), BeforeStep: c.beforeStep, WritesStatus: c.requests.snapshot().statusWriters(),
+		Objects: c.recorder.history().latest(), BeforeStep: c.beforeStep, WritesStatus: c.requests.snapshot().objectsWithStatusWrites(),
 	}
 	return compare.NewState(snapshot, c.normalizer, c.ignore)
 }
 
 // comparison is the result of comparing one state with the baseline.
 type comparison struct {
-	findings         []compare.Finding
-	ignored, excused []compare.Field
+	findings              []compare.Finding
+	ignored, causedBySkip []compare.Field
 	// equalsBaseline is true if nothing differs but what is ignored. The state is then known to be
 	// the final one. Otherwise only a longer time without activity shows that the step is complete.
 	equalsBaseline bool
@@ -53,7 +53,7 @@ func (c *checker) compareWithBaseline(step int, got compare.State) (diff compari
 	diff.findings, diff.ignored = c.ignore.Filter(findings)
 	diff.equalsBaseline = len(diff.findings) == 0
 	if c.skipped != nil && !diff.equalsBaseline {
-		diff.findings, diff.excused = c.baseline.ExcuseSkippedStep(step, diff.findings, *c.skipped)
+		diff.findings, diff.causedBySkip = c.baseline.FilterSkippedStep(step, diff.findings, *c.skipped)
 	}
 	return diff
 }
@@ -74,7 +74,7 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 			return false, nil
 		}
 		if c.skipped == nil { // What a step wants may depend on the step that was skipped.
-			unmet, err = c.user.unmetWants(step)
+			unmet, err = c.executor.unmetWants(step)
 		}
 		return len(unmet) == 0 && c.activity.isIdleFor(idle), err
 	})
@@ -84,7 +84,7 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 
 	if len(latest.findings) > 0 && !c.injector.is(injected) {
 		// Without a fault, a difference is only nondeterminism, but an unmet want is always a bug.
-		if unmet, err = c.user.unmetWants(step); err != nil {
+		if unmet, err = c.executor.unmetWants(step); err != nil {
 			return err
 		}
 	}
@@ -105,7 +105,7 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 	c.result.outcomes[step], c.result.lastStep = outcome, step
 	c.result.findings = append(c.result.findings, findings...)
 	c.result.ignored = append(c.result.ignored, latest.ignored...)
-	c.result.excused = append(c.result.excused, latest.excused...)
+	c.result.causedBySkip = append(c.result.causedBySkip, latest.causedBySkip...)
 	c.result.hasUnmetWant = len(unmet) > 0
 	return nil
 }
@@ -123,6 +123,6 @@ func (c *checker) checkInvariant(h history) []compare.Finding {
 }
 
 // failure returns a finding that does not depend on the baseline.
-func failure(subject, message, quote string) compare.Finding {
-	return compare.Finding{Kind: compare.Failed, Field: compare.Field{Object: subject}, Message: message, Quote: quote}
+func failure(subject, message, detail string) compare.Finding {
+	return compare.Finding{Kind: compare.Failed, Field: compare.Field{Object: subject}, Message: message, Detail: detail}
 }

@@ -34,8 +34,8 @@
 // One run:
 //
 //	run.go                    sets up its namespace, and starts and stops the controller (instance.go)
-//	play.go, upgrade.go       go through the steps, with a fault or with an upgrade
-//	user.go                   takes a step, and checks what the step wants
+//	runsteps.go, upgrade.go       go through the steps, with a fault or with an upgrade
+//	executor.go                   takes a step, and checks what the step wants
 //	observer.go, request.go   see the controller's requests, and record them in requestlog.go and trace.go
 //	injector.go               injects the fault into those requests
 //	recorder.go               keeps every version of the objects

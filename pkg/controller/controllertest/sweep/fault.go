@@ -13,43 +13,43 @@ import (
 type fault struct {
 	name  string
 	step  int
-	start start
+	start faultStart
 	write writeID // The write for afterWrite and insteadOfWrite.
 	read  readID  // The read for insteadOfRead.
 
-	crashes       bool   // The controller is down while the fault lasts.
-	losesResponse bool   // The write is stored, but the controller gets a timeout.
-	lateWatches   string // The resource whose watches deliver nothing while the fault lasts.
-	end           end
+	crashes        bool   // The controller is down while the fault lasts.
+	losesResponse  bool   // The write is stored, but the controller gets a timeout.
+	delayedWatches string // The resource whose watches deliver nothing while the fault lasts.
+	end            faultEnd
 }
 
-// These values of fault.lateWatches are not the name of a resource.
+// These values of fault.delayedWatches are not the name of a resource.
 const (
 	allResources    = "all"
 	writtenResource = "written" // listFaults replaces this with the resource of the write.
 )
 
-// start says when a fault is injected.
-type start int
+// faultStart says when a fault is injected.
+type faultStart int
 
 const (
-	never          start = iota
-	beforeStep           // Before the user takes the step.
-	afterStep            // When the controller is at rest after the step.
-	afterWrite           // When the API server has stored the write.
-	insteadOfWrite       // The write gets a 500, and is not stored.
-	insteadOfRead        // The read gets a 500.
-	atUpgrade            // Another version takes over after the step.
+	never          faultStart = iota
+	beforeStep                // Before the user takes the step.
+	afterStep                 // When the controller is at rest after the step.
+	afterWrite                // When the API server has stored the write.
+	insteadOfWrite            // The write gets a 500, and is not stored.
+	insteadOfRead             // The read gets a 500.
+	atUpgrade                 // Another version takes over after the step.
 )
 
-// end says when a fault ends.
-type end int
+// faultEnd says when a fault ends.
+type faultEnd int
 
 const (
-	atOnce      end = iota
-	nextRequest     // During the controller's next request, or at rest if it sends none.
-	atRest          // When the cluster is idle.
-	nextStep        // When the user has also taken the next step, and the cluster is idle again.
+	atOnce      faultEnd = iota
+	nextRequest          // During the controller's next request, or at rest if it sends none.
+	whenIdle             // When the cluster is idle.
+	nextStep             // When the user has also taken the next step, and the cluster is idle again.
 )
 
 // writeFaults lists the faults that are tried for each write.
@@ -57,11 +57,11 @@ var writeFaults = []fault{
 	{name: "crash-after", start: afterWrite, crashes: true},
 	{name: "lost-after", start: afterWrite, losesResponse: true},
 	{name: "failed", start: insteadOfWrite},
-	{name: "late-after", start: afterWrite, lateWatches: writtenResource, end: atRest},
-	{name: "catch-up-after", start: afterWrite, lateWatches: writtenResource, end: nextRequest},
-	{name: "lost-late-after", start: afterWrite, losesResponse: true, lateWatches: writtenResource, end: nextStep},
+	{name: "late-after", start: afterWrite, delayedWatches: writtenResource, end: whenIdle},
+	{name: "catch-up-after", start: afterWrite, delayedWatches: writtenResource, end: nextRequest},
+	{name: "lost-late-after", start: afterWrite, losesResponse: true, delayedWatches: writtenResource, end: nextStep},
 	{name: "down-after", start: afterWrite, crashes: true, end: nextStep},
-	{name: "late-all-after", start: afterWrite, lateWatches: allResources, end: nextStep},
+	{name: "late-all-after", start: afterWrite, delayedWatches: allResources, end: nextStep},
 }
 
 // skipFault returns the fault that makes the controller skip a step entirely, because it is down
@@ -87,12 +87,12 @@ func listFaults(steps []Step, common commonRequests) (faults []fault) {
 		}
 
 		add(fault{name: "restart", start: afterStep, crashes: true})
-		add(fault{name: "down", start: beforeStep, crashes: true, end: atRest})
+		add(fault{name: "down", start: beforeStep, crashes: true, end: whenIdle})
 		if !isLast {
 			faults = append(faults, skipFault(n))
 		}
 		for _, resource := range append(sets.List(common.watched), allResources) {
-			add(fault{name: "late-" + resource, start: beforeStep, lateWatches: resource, end: nextStep})
+			add(fault{name: "late-" + resource, start: beforeStep, delayedWatches: resource, end: nextStep})
 		}
 		for _, w := range common.writes {
 			if w.step == n {
@@ -114,11 +114,11 @@ func listFaults(steps []Step, common commonRequests) (faults []fault) {
 func faultsOfWrite(w writeID, isWatched, isInLastStep bool) (faults []fault) {
 	for _, f := range writeFaults {
 		needsNextStep := f.end == nextStep && !f.losesResponse // It would repeat another fault otherwise.
-		if f.lateWatches == writtenResource && !isWatched || needsNextStep && isInLastStep {
+		if f.delayedWatches == writtenResource && !isWatched || needsNextStep && isInLastStep {
 			continue
 		}
-		if f.lateWatches == writtenResource {
-			f.lateWatches = w.resource
+		if f.delayedWatches == writtenResource {
+			f.delayedWatches = w.resource
 		}
 		f.write, f.name = w, f.name+"-"+w.String()
 		if w.nth > 1 {
@@ -153,17 +153,17 @@ func (f fault) describe() string {
 	case f.losesResponse:
 		parts = append(parts, "the controller gets a timeout instead of the response")
 	}
-	if f.lateWatches == allResources {
+	if f.delayedWatches == allResources {
 		parts = append(parts, "all watches fall behind")
-	} else if f.lateWatches != "" {
-		parts = append(parts, "the watch of "+f.lateWatches+" falls behind")
+	} else if f.delayedWatches != "" {
+		parts = append(parts, "the watch of "+f.delayedWatches+" falls behind")
 	}
 	return strings.Join(parts, ", and ")
 }
 
 // complexity returns a number that is lower for a fault whose trace is easier to follow.
 func (f fault) complexity() int {
-	if f.lateWatches != "" {
+	if f.delayedWatches != "" {
 		return 2*int(f.end) + 1
 	}
 	return 2 * int(f.end)

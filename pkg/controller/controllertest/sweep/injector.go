@@ -8,7 +8,7 @@ import (
 )
 
 // injector injects the fault of one run, at most once. The observer asks it about each request of
-// the controller, and play.go starts and ends the faults that do not depend on a request. It is safe
+// the controller, and runsteps.go starts and ends the faults that do not depend on a request. It is safe
 // for concurrent use.
 type injector struct {
 	fault    fault
@@ -44,8 +44,8 @@ func (j *injector) inject(i *instance) bool {
 	}
 	j.state = injected
 	j.trace.addFault(j.fault.describe())
-	if j.fault.lateWatches != "" {
-		j.resumeWatches = holdWatches(i.proxy, j.fault.lateWatches)
+	if j.fault.delayedWatches != "" {
+		j.resumeWatches = holdWatches(i.proxy, j.fault.delayedWatches)
 	}
 	if j.fault.crashes {
 		i.crash()
@@ -116,10 +116,10 @@ func (j *injector) interceptWrite(i *instance, t target, w pendingWrite) (*http.
 			return internalErrorResponse(), nil
 		}
 	}
-	if f.lateWatches != "" {
+	if f.delayedWatches != "" {
 		// The event of a write can overtake its response. So the watches have to be held before
 		// the response shows whether this is the write that the fault waits for.
-		defer holdWatches(i.proxy, f.lateWatches)()
+		defer holdWatches(i.proxy, f.delayedWatches)()
 	}
 	response, id, err := w.send()
 	if err == nil && f.start == afterWrite && id == f.write && j.inject(i) && (f.crashes || f.losesResponse) {

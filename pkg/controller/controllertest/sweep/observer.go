@@ -21,11 +21,11 @@ type observer struct {
 	*environment
 	injector *injector
 
-	// writing lets one write pass at a time, so that a crash has a definite place among the writes.
-	writing sync.Mutex
+	// writeMu lets one write pass at a time, so that a crash has a definite place among the writes.
+	writeMu sync.Mutex
 
-	// leasing is held while a Lease is created, which must not wait for other writes. It guards leases.
-	leasing sync.Mutex
+	// leaseMu is held while a Lease is created, which must not wait for other writes. It guards leases.
+	leaseMu sync.Mutex
 	leases  []objectKey // The Leases that the running instance has created.
 }
 
@@ -33,7 +33,7 @@ type observer struct {
 func (o *observer) intercept(i *instance, r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	t, isResource := targetOf(r)
 	switch {
-	case t.isIncidental():
+	case t.isUntracked():
 		return o.scope.forward(r, next)
 	case t.isLease():
 		return o.forwardLease(i, r, t, next)
@@ -67,18 +67,18 @@ func (o *observer) forwardRead(i *instance, r *http.Request, t target, next http
 
 // recordRead adds a GET or a LIST to the request log, and returns its ID.
 func (o *observer) recordRead(r *http.Request, t target) readID {
-	what := o.normalizer.Name(t.resourceName(), t.namespace, t.name)
+	description := o.normalizer.Name(t.resourceName(), t.namespace, t.name)
 	if t.name != "" {
-		return o.requests.addRead("get", strings.TrimSpace(what+" "+t.subresource))
+		return o.requests.addRead("get", strings.TrimSpace(description+" "+t.subresource))
 	}
 	query := r.URL.Query()
 	selectors := o.normalizer.Text(strings.Trim(query.Get("labelSelector")+","+query.Get("fieldSelector"), ","))
-	return o.requests.addRead("list", strings.TrimSpace(strings.TrimSuffix(what, "/*")+" "+selectors))
+	return o.requests.addRead("list", strings.TrimSpace(strings.TrimSuffix(description, "/*")+" "+selectors))
 }
 
-// admit returns an error if a write must not reach the API server, because the instance has crashed
+// checkWrite returns an error if a write must not reach the API server, because the instance has crashed
 // or the write is outside the run's scope. The second case ends the run.
-func (o *observer) admit(i *instance, r *http.Request, t target) error {
+func (o *observer) checkWrite(i *instance, r *http.Request, t target) error {
 	if err := o.scope.checkWrite(t.objectKey); err != nil {
 		o.fail(fmt.Errorf("the controller sends %s %s: %w", r.Method, r.URL.Path, err))
 	}
@@ -90,9 +90,9 @@ func (o *observer) forwardLease(i *instance, r *http.Request, t target, next htt
 	if r.Method == http.MethodGet || r.Method == http.MethodPut {
 		return o.scope.forward(r, next)
 	}
-	o.leasing.Lock()
-	defer o.leasing.Unlock()
-	if err := o.admit(i, r, t); err != nil {
+	o.leaseMu.Lock()
+	defer o.leaseMu.Unlock()
+	if err := o.checkWrite(i, r, t); err != nil {
 		return nil, err
 	}
 	response, lease, err := roundTripJSON(r.WithContext(o.ctx), next)
@@ -102,13 +102,13 @@ func (o *observer) forwardLease(i *instance, r *http.Request, t target, next htt
 	return response, err
 }
 
-// forgetInstance waits for the last write of an instance that has ended. It deletes the Leases that
+// cleanUpInstance waits for the last write of an instance that has ended. It deletes the Leases that
 // the instance has created, so that the next leader does not have to wait for them to expire.
-func (o *observer) forgetInstance(ctx context.Context) error {
-	o.writing.Lock()
-	defer o.writing.Unlock()
-	o.leasing.Lock()
-	defer o.leasing.Unlock()
+func (o *observer) cleanUpInstance(ctx context.Context) error {
+	o.writeMu.Lock()
+	defer o.writeMu.Unlock()
+	o.leaseMu.Lock()
+	defer o.leaseMu.Unlock()
 	for _, lease := range o.leases {
 		if err := o.scope.cluster.remove(ctx, lease); err != nil {
 			return err
@@ -120,9 +120,9 @@ func (o *observer) forgetInstance(ctx context.Context) error {
 }
 
 func (o *observer) forwardWrite(i *instance, r *http.Request, t target, next http.RoundTripper) (*http.Response, error) {
-	o.writing.Lock()
-	defer o.writing.Unlock()
-	if err := o.admit(i, r, t); err != nil {
+	o.writeMu.Lock()
+	defer o.writeMu.Unlock()
+	if err := o.checkWrite(i, r, t); err != nil {
 		return nil, err
 	}
 	before, err := o.prepareWrite(t)
@@ -272,7 +272,7 @@ func (r *writeRequest) classifyCollection(response *unstructured.Unstructured) (
 		item.SetKind(strings.TrimSuffix(response.GetKind(), "List")) // The items of a built-in list have no kind.
 		r.normalizer.AddObject(&item)
 		r.recorder.include(objectKey{r.target.resource, item.GetNamespace(), item.GetName()}, false)
-		w.members = append(w.members, r.normalizer.NameOf(&item))
+		w.deletedNames = append(w.deletedNames, r.normalizer.NameOf(&item))
 	}
 	w.writeID = r.requests.nextID(r.collectionID())
 	return w, true
@@ -281,12 +281,12 @@ func (r *writeRequest) classifyCollection(response *unstructured.Unstructured) (
 // traceRejection adds a write that the API server has rejected to the trace.
 func (r *writeRequest) traceRejection(response *http.Response, status *unstructured.Unstructured) {
 	t := r.target
-	rejection := action{isRoutine: true}
+	rejection := action{isFrequent: true}
 	rejection.text = "rejected " + r.request.Method + " " + r.normalizer.Name(t.resourceName(), t.namespace, t.name)
 	if status.Object["reason"] == "Conflict" { // The message of a conflict is long, and always the same.
 		rejection.text += " for a conflict"
 	} else {
-		rejection.quote = fmt.Sprint(response.StatusCode, " ", status.Object["message"])
+		rejection.detail = fmt.Sprint(response.StatusCode, " ", status.Object["message"])
 	}
 	r.trace.add(rejection)
 }

@@ -25,7 +25,7 @@ func startProgress(out io.Writer) *progressLog {
 	return p
 }
 
-func (p *progressLog) begin(phase string, runs int) {
+func (p *progressLog) startPhase(phase string, runs int) {
 	p.left.Store(int64(runs))
 	p.out.Print(phase)
 }

@@ -30,8 +30,8 @@ type recorder struct {
 	onChange func(before, after *unstructured.Unstructured)
 	fail     func(error)
 
-	starting sync.Mutex // This is held while a watch starts, and guards watched.
-	watched  map[schema.GroupResource]bool
+	watchMu sync.Mutex // This is held while a watch starts, and guards watched.
+	watched map[schema.GroupResource]bool
 
 	mu       sync.Mutex
 	events   []event           // The events of all objects of the watched resources.
@@ -56,8 +56,8 @@ type event struct {
 // watch starts watching a resource, unless the recorder does so already. It has to be called before
 // each write.
 func (r *recorder) watch(resource schema.GroupVersionResource) error {
-	r.starting.Lock()
-	defer r.starting.Unlock()
+	r.watchMu.Lock()
+	defer r.watchMu.Unlock()
 	if r.watched[resource.GroupResource()] {
 		return nil
 	}

@@ -33,9 +33,9 @@ func (t target) resourceName() string { return t.resource.GroupResource().String
 
 func (t target) isLease() bool { return t.resourceName() == "leases.coordination.k8s.io" }
 
-// isIncidental reports whether the target is not part of a controller's result. That is true for
+// isUntracked reports whether the target is not part of a controller's result. That is true for
 // Events, and for requests that store nothing, such as a TokenReview.
-func (t target) isIncidental() bool {
+func (t target) isUntracked() bool {
 	switch t.resource.Group {
 	case "events.k8s.io", "authentication.k8s.io", "authorization.k8s.io":
 		return true

@@ -38,7 +38,7 @@ type write struct {
 	// the deletion of a collection.
 	stored        *unstructured.Unstructured
 	paths         []string // The fields that an update has changed.
-	members       []string // The names of the objects that the deletion of a collection has deleted.
+	deletedNames  []string // The names of the objects that the deletion of a collection has deleted.
 	isRollout     bool
 	changesStatus bool
 }
@@ -47,11 +47,11 @@ type write struct {
 type readID struct {
 	step int
 	verb string // This is get or list.
-	// what holds the resource and the normalized name, followed by the subresource or the selectors.
-	what string
+	// description holds the resource and the normalized name, followed by the subresource or the selectors.
+	description string
 }
 
-func (id readID) String() string { return id.verb + " " + id.what }
+func (id readID) String() string { return id.verb + " " + id.description }
 
 // requestLog records what the controller of a run has read and written. It is safe for concurrent use.
 type requestLog struct {
@@ -67,7 +67,7 @@ func newRequestLog() *requestLog {
 	return &requestLog{step: startup, listed: sets.New[string](), watched: sets.New[string]()}
 }
 
-func (l *requestLog) beginStep(step int) {
+func (l *requestLog) startStep(step int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.step = step
@@ -94,10 +94,10 @@ func (l *requestLog) addWrite(w write) {
 }
 
 // addRead records a read in the current step, and returns its ID.
-func (l *requestLog) addRead(verb, what string) readID {
+func (l *requestLog) addRead(verb, description string) readID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	id := readID{l.step, verb, what}
+	id := readID{l.step, verb, description}
 	if !slices.Contains(l.reads, id) {
 		l.reads = append(l.reads, id)
 	}
@@ -134,8 +134,8 @@ func (l *requestLog) snapshot() requests {
 	return requests{slices.Clone(l.writes), slices.Clone(l.reads), l.listed.Clone(), l.watched.Clone()}
 }
 
-// statusWriters returns the names of the objects whose status the controller has written.
-func (r requests) statusWriters() map[string]bool {
+// objectsWithStatusWrites returns the names of the objects whose status the controller has written.
+func (r requests) objectsWithStatusWrites() map[string]bool {
 	objects := map[string]bool{}
 	for _, w := range r.writes {
 		objects[w.object] = objects[w.object] || w.changesStatus
@@ -150,7 +150,7 @@ func (r requests) statusWriters() map[string]bool {
 func (r requests) counts(h history) map[compare.Field]int {
 	counts, garbage := map[compare.Field]int{}, sets.New[types.UID]()
 	for _, w := range r.writes {
-		for _, member := range w.members {
+		for _, member := range w.deletedNames {
 			counts[compare.Field{Object: member, Path: compare.Deletions}]++
 		}
 		switch {

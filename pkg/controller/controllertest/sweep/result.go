@@ -21,7 +21,7 @@ type result struct {
 	findings     []compare.Finding
 	hasUnmetWant bool            // One of the findings is that a step has not led to what it wants.
 	ignored      []compare.Field // These differences are in the ignore list.
-	excused      []compare.Field // These differences come from a step that the controller has skipped.
+	causedBySkip []compare.Field // These differences come from a step that the controller has skipped.
 
 	requests      requests
 	listedAtStart sets.Set[string] // The resources that the controller has listed before the first step.
@@ -38,8 +38,8 @@ type result struct {
 // isNondeterministic reports whether the run has differed from the baseline without its fault, and
 // has shown nothing that is wrong in itself.
 func (r *result) isNondeterministic() bool {
-	isWrongInItself := func(f compare.Finding) bool { return !f.DependsOnBaseline() }
-	return !r.wasInjected && len(r.findings) > 0 && !slices.ContainsFunc(r.findings, isWrongInItself)
+	isBug := func(f compare.Finding) bool { return !f.DependsOnBaseline() }
+	return !r.wasInjected && len(r.findings) > 0 && !slices.ContainsFunc(r.findings, isBug)
 }
 
 // statesAfterSkip returns the state after each step, or nil if the run has not skipped its fault's step.
@@ -77,13 +77,13 @@ func indent(lines []string) (indented []string) {
 	return indented
 }
 
-// explain returns an error with the trace and the log of the run, and without the data of Secrets.
-func (r *result) explain(err error) error {
+// errorWithTrace returns an error with the trace and the log of the run, and without the data of Secrets.
+func (r *result) errorWithTrace(err error) error {
 	return errors.New(strings.TrimSpace(newRedactor(r.secrets)(err.Error()) + "\n" + r.describeTrace(true)))
 }
 
-// explainFindings returns an error for a run that was supposed to have no findings.
-func (r *result) explainFindings(problem string) error {
+// findingsError returns an error for a run that was supposed to have no findings.
+func (r *result) findingsError(problem string) error {
 	last := r.findings[len(r.findings)-1].Describe(newRedactor(r.secrets))
 	return errors.New(problem + ": " + last + "\n" + r.describeTrace(true))
 }

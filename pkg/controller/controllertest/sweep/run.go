@@ -62,13 +62,13 @@ func (e *environment) normalizePaths(paths []string) (normalized []string) {
 	return normalized
 }
 
-// run owns the namespace and the processes of one run. play.go and upgrade.go say what happens in it.
+// run owns the namespace and the processes of one run. runsteps.go and upgrade.go say what happens in it.
 type run struct {
 	*environment
 	scenario Scenario
 	baseline *baseline // This is nil in the baseline runs themselves, and in an upgrade.
 
-	user       *user
+	executor   *stepExecutor
 	observer   *observer
 	injector   *injector
 	controller *instance
@@ -90,11 +90,11 @@ type runner struct {
 	secrets  Objects // The Secrets that exist before the runs.
 }
 
-// execute creates a run, calls play, and then removes what the run has created. play has to fill in
+// execute creates a run, calls body, and then removes what the run has created. play has to fill in
 // the result's findings. A finding is not an error.
-func (s *runner) execute(ctx context.Context, f fault, b *baseline, play func(*run, *result) error) (*result, error) {
+func (s *runner) execute(ctx context.Context, f fault, b *baseline, body func(*run, *result) error) (*result, error) {
 	r, res := s.newRun(ctx, f, b), &result{fault: f}
-	err := r.prepareAndPlay(func() error { return play(r, res) })
+	err := r.prepareAndRun(func() error { return body(r, res) })
 	if r.ctx.Err() != nil && len(res.findings) == 0 {
 		err = context.Cause(r.ctx)
 	}
@@ -110,10 +110,10 @@ func (s *runner) execute(ctx context.Context, f fault, b *baseline, play func(*r
 		res.secrets = append(res.secrets, b.secrets...)
 	}
 	redact := newRedactor(res.secrets)
-	res.trace = r.trace.lines(func(quote string) string { return r.normalizer.Text(redact(quote)) })
+	res.trace = r.trace.lines(func(detail string) string { return r.normalizer.Text(redact(detail)) })
 	res.log = redact(r.log.String())
 	if err != nil {
-		return nil, res.explain(err)
+		return nil, res.errorWithTrace(err)
 	}
 	return res, nil
 }
@@ -137,19 +137,19 @@ func (s *runner) newRun(ctx context.Context, f fault, b *baseline) *run {
 	}
 	r.injector = &injector{fault: f, trace: e.trace, activity: e.activity}
 	r.observer = &observer{environment: e, injector: r.injector}
-	r.user = &user{environment: e}
+	r.executor = &stepExecutor{environment: e}
 	return r
 }
 
-// prepareAndPlay parses the steps, creates the namespace, starts the actor, and calls play. It then
+// prepareAndRun parses the steps, creates the namespace, starts the actor, and calls body. It then
 // stops the actor, and the controller that play has started.
-func (r *run) prepareAndPlay(play func() error) error {
+func (r *run) prepareAndRun(body func() error) error {
 	for i, step := range r.scenario.Steps {
 		parsed, err := step.parse(r.expand)
 		if err != nil {
 			return fmt.Errorf("step %d: %w", i+1, err)
 		}
-		r.user.steps = append(r.user.steps, parsed)
+		r.executor.steps = append(r.executor.steps, parsed)
 	}
 	r.activity.noteChange()
 	namespace, err := r.scope.cluster.createNamespace(r.ctx, r.scope.namespace)
@@ -172,7 +172,7 @@ func (r *run) prepareAndPlay(play func() error) error {
 		}
 		defer func() { _ = actor.stop() }() // Its requests fail from then on, even if it does not return.
 	}
-	return cmp.Or(play(), r.stopController())
+	return cmp.Or(body(), r.stopController())
 }
 
 // cleanUp deletes what the run has created, newest first, and then its namespace.
@@ -238,8 +238,8 @@ func (r *run) onExit(err error) {
 		r.fail(controllerError(describeExit(err)))
 		return
 	}
-	r.trace.add(action{text: "the controller exits, and is restarted", quote: "it " + describeExit(err)})
-	if err := r.observer.forgetInstance(r.ctx); err != nil {
+	r.trace.add(action{text: "the controller exits, and is restarted", detail: "it " + describeExit(err)})
+	if err := r.observer.cleanUpInstance(r.ctx); err != nil {
 		r.fail(err)
 	}
 	r.activity.noteChange()
@@ -260,5 +260,5 @@ func (r *run) stopController() error {
 	if err := r.controller.stop(); err != nil {
 		return err
 	}
-	return r.observer.forgetInstance(context.WithoutCancel(r.ctx))
+	return r.observer.cleanUpInstance(context.WithoutCancel(r.ctx))
 }

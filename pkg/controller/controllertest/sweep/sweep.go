@@ -34,10 +34,10 @@ func Test(t *testing.T, scenario Scenario) {
 			pattern := strings.ReplaceAll(regexp.QuoteMeta(t.Name()+"/"+run), "/", "$/^")
 			return fmt.Sprintf("go test%s -run '^%s$'", buildTags(), pattern)
 		}},
-		ifSelected: func(run string, play func()) { t.Run(run, func(*testing.T) { play() }) },
+		ifSelected: func(run string, body func()) { t.Run(run, func(*testing.T) { body() }) },
 	}
 	if patterns := strings.Split(flag.Lookup("test.run").Value.String(), "/"); len(patterns) > strings.Count(t.Name(), "/")+1 {
-		s.isOnlyUpgrade = namesUpgrade(patterns[len(patterns)-1])
+		s.isOnlyUpgrade = selectsOnlyUpgrade(patterns[len(patterns)-1])
 	}
 
 	report, err := s.run(t.Context())
@@ -88,26 +88,28 @@ func Run(ctx context.Context, scenario Scenario, options Options) (*Report, erro
 	s := &sweep{
 		scenario:      scenario,
 		options:       options,
-		isOnlyUpgrade: options.Only != nil && namesUpgrade(options.Only.String()),
-		ifSelected: func(run string, play func()) {
+		isOnlyUpgrade: options.Only != nil && selectsOnlyUpgrade(options.Only.String()),
+		ifSelected: func(run string, body func()) {
 			if options.Only == nil || options.Only.MatchString(run) {
-				play()
+				body()
 			}
 		},
 	}
 	return s.run(ctx)
 }
 
-// namesUpgrade reports whether a regular expression is just the name of the upgrade run. The names
+// selectsOnlyUpgrade reports whether a regular expression is just the name of the upgrade run. The names
 // of the other runs are known only after the baseline runs, which such an expression does not need.
-func namesUpgrade(expression string) bool { return strings.Trim(expression, "^$") == upgradeRun }
+func selectsOnlyUpgrade(expression string) bool {
+	return strings.Trim(expression, "^$") == upgradeRunName
+}
 
 // sweep plays the runs of a scenario, and collects their results.
 type sweep struct {
 	scenario Scenario
 	options  Options
-	// ifSelected calls play if the user wants the run with that name. It is called concurrently.
-	ifSelected    func(run string, play func())
+	// ifSelected calls body if the user wants the run with that name. It is called concurrently.
+	ifSelected    func(run string, body func())
 	isOnlyUpgrade bool
 
 	ignore   compare.IgnoreList
@@ -129,7 +131,7 @@ func (s *sweep) run(ctx context.Context) (_ *Report, err error) {
 	defer s.progress.stop()
 
 	if s.scenario.Upgrade != nil {
-		s.ifSelected(upgradeRun, func() { err = s.sweepUpgrade(ctx) })
+		s.ifSelected(upgradeRunName, func() { err = s.sweepUpgrade(ctx) })
 	} else if s.isOnlyUpgrade {
 		return nil, errors.New("the scenario has no upgrade")
 	}
@@ -159,11 +161,11 @@ func (s *sweep) sweepUpgrade(ctx context.Context) error {
 		return err
 	}
 
-	s.progress.begin("playing the upgrade", 1)
+	s.progress.startPhase("playing the upgrade", 1)
 	defer s.progress.left.Add(-1)
-	res, err := runner.execute(ctx, fault{name: upgradeRun, step: upgrade.AfterStep - 1, start: atUpgrade}, nil, playUpgrade(plane))
+	res, err := runner.execute(ctx, fault{name: upgradeRunName, step: upgrade.AfterStep - 1, start: atUpgrade}, nil, runUpgrade(plane))
 	if err == nil && !res.wasInjected {
-		err = res.explainFindings(fmt.Sprintf("step %d does not work with the previous version", res.lastStep+1))
+		err = res.findingsError(fmt.Sprintf("step %d does not work with the previous version", res.lastStep+1))
 	}
 	if err != nil {
 		return errors.Join(plane.Err(), fmt.Errorf("upgrade: %w", err))
@@ -193,13 +195,13 @@ func (s *sweep) sweepFaults(ctx context.Context) (err error) {
 		return err
 	}
 
-	runs, err := s.playBaselines(ctx, runner)
+	runs, err := s.executeBaselines(ctx, runner)
 	if err != nil {
 		return err
 	}
 	for _, res := range runs {
 		if res.hasUnmetWant {
-			return res.explainFindings(fmt.Sprintf("step %d does not work even without faults", res.lastStep+1))
+			return res.findingsError(fmt.Sprintf("step %d does not work even without faults", res.lastStep+1))
 		}
 		if len(res.findings) > 0 { // Every run with a fault would only repeat these findings.
 			s.results.runs = append(s.results.runs, res)
@@ -209,11 +211,11 @@ func (s *sweep) sweepFaults(ctx context.Context) (err error) {
 	if s.results.baseline, err = newBaseline(runs, len(s.scenario.Steps), s.ignore); err != nil {
 		return err
 	}
-	return s.playFaults(ctx, runner, s.results.baseline)
+	return s.executeFaults(ctx, runner, s.results.baseline)
 }
 
 func (s *sweep) startControlPlane(ctx context.Context, crds []string) (*controlplane.ControlPlane, error) {
-	s.progress.begin("starting a control plane", 0)
+	s.progress.startPhase("starting a control plane", 0)
 	return controlplane.Start(ctx, controlplane.Config{Full: true, CRDs: crds, Build: s.options.Build, Out: s.progress.out.Writer()})
 }
 
@@ -226,22 +228,22 @@ func (s *sweep) newRunner(ctx context.Context, plane *controlplane.ControlPlane)
 	return &runner{s.scenario, s.ignore, cluster, existing}, err
 }
 
-// playBaselines plays the runs without faults. They start in different seconds, so that any value
+// executeBaselines plays the runs without faults. They start in different seconds, so that any value
 // that is derived from the clock varies between them.
-func (s *sweep) playBaselines(ctx context.Context, runner *runner) ([]*result, error) {
-	s.progress.begin("playing the scenario without faults", s.scenario.Baselines)
+func (s *sweep) executeBaselines(ctx context.Context, runner *runner) ([]*result, error) {
+	s.progress.startPhase("playing the scenario without faults", s.scenario.Baselines)
 	runs, start := make([]*result, s.scenario.Baselines), time.Now()
 	return runs, s.inParallel(ctx, len(runs), func(ctx context.Context, i int) (err error) {
 		if err := sleep(ctx, time.Until(start.Add(time.Duration(i)*1100*time.Millisecond))); err != nil {
 			return err
 		}
-		runs[i], err = runner.execute(ctx, fault{}, nil, playBaseline)
+		runs[i], err = runner.execute(ctx, fault{}, nil, runBaseline)
 		return err
 	})
 }
 
-// playFaults plays the selected faults, and adds their results to s.results in the order of listFaults.
-func (s *sweep) playFaults(ctx context.Context, runner *runner, b *baseline) error {
+// executeFaults plays the selected faults, and adds their results to s.results in the order of listFaults.
+func (s *sweep) executeFaults(ctx context.Context, runner *runner, b *baseline) error {
 	steps := s.scenario.Steps
 	for step := range steps {
 		s.progress.out.Print("  ", b.describeWrites(step))
@@ -250,24 +252,24 @@ func (s *sweep) playFaults(ctx context.Context, runner *runner, b *baseline) err
 	// run that skips the step entirely shows what may differ then, even if it is not selected.
 	var skipRuns []func() (*result, error)
 	for step := range steps {
-		skipRuns = append(skipRuns, sync.OnceValues(func() (*result, error) { return s.playFault(ctx, runner, skipFault(step), nil) }))
+		skipRuns = append(skipRuns, sync.OnceValues(func() (*result, error) { return s.executeFault(ctx, runner, skipFault(step), nil) }))
 	}
-	play := func(ctx context.Context, f fault) (*result, error) {
+	execute := func(ctx context.Context, f fault) (*result, error) {
 		if f.end != nextStep || f.step == len(steps)-1 {
-			return s.playFault(ctx, runner, f, nil)
+			return s.executeFault(ctx, runner, f, nil)
 		}
 		skipped, err := skipRuns[f.step]()
 		if err != nil || f == skipFault(f.step) {
 			return skipped, err
 		}
-		return s.playFault(ctx, runner, f, skipped.statesAfterSkip())
+		return s.executeFault(ctx, runner, f, skipped.statesAfterSkip())
 	}
 
 	faults := listFaults(steps, b.commonRequests)
-	s.progress.begin("playing it with faults", len(faults))
+	s.progress.startPhase("playing it with faults", len(faults))
 	runs := make([]*result, len(faults))
 	err := s.inParallel(ctx, len(faults), func(ctx context.Context, i int) (err error) {
-		s.ifSelected(faults[i].name, func() { runs[i], err = play(ctx, faults[i]) })
+		s.ifSelected(faults[i].name, func() { runs[i], err = execute(ctx, faults[i]) })
 		return err
 	})
 	runs = slices.DeleteFunc(runs, func(res *result) bool { return res == nil })
@@ -277,18 +279,18 @@ func (s *sweep) playFaults(ctx context.Context, runner *runner, b *baseline) err
 		return err
 	case len(s.results.runs) == 0:
 		return fmt.Errorf("none of the %d runs is selected: a request that the controller does not always send has no run", len(faults))
-	case len(runs) > 0 && !slices.ContainsFunc(runs, func(res *result) bool { return !s.results.isCutShort(res) }):
+	case len(runs) > 0 && !slices.ContainsFunc(runs, func(res *result) bool { return !s.results.endedEarly(res) }):
 		return errors.New("every run has ended early because of nondeterminism: " +
 			"check that no run leaves anything behind for the next, or ignore what differs")
 	}
 	return nil
 }
 
-// playFault plays the run for one fault. If the run differs from the baseline before its fault, it
+// executeFault plays the run for one fault. If the run differs from the baseline before its fault, it
 // has not tested that fault, so it is played again, up to three times in all.
-func (s *sweep) playFault(ctx context.Context, runner *runner, f fault, afterSkip map[int]compare.State) (res *result, err error) {
+func (s *sweep) executeFault(ctx context.Context, runner *runner, f fault, afterSkip map[int]compare.State) (res *result, err error) {
 	for range 3 {
-		if res, err = runner.execute(ctx, f, s.results.baseline, playFault(afterSkip)); err != nil || !res.isNondeterministic() {
+		if res, err = runner.execute(ctx, f, s.results.baseline, runWithFault(afterSkip)); err != nil || !res.isNondeterministic() {
 			break
 		}
 		s.mu.Lock()

@@ -28,13 +28,13 @@ type section struct {
 
 // action is something that the controller has done once, or several times.
 type action struct {
-	text  string   // This holds names, but never a value.
-	paths []string // The fields that have changed.
-	quote string   // A message, which may contain the data of a Secret.
-	// isRoutine is true for a status update or a rejected request. Those are collapsed with any
+	text   string   // This holds names, but never a value.
+	paths  []string // The fields that have changed.
+	detail string   // A message, which may contain the data of a Secret.
+	// isFrequent is true for a status update or a rejected request. Those are collapsed with any
 	// equal action in the same section, and all others only with the previous action.
-	isRoutine bool
-	count     int
+	isFrequent bool
+	count      int
 }
 
 // addHeading starts a section.
@@ -48,7 +48,7 @@ func (t *trace) addHeading(heading string) {
 func (t *trace) addFault(description string) { t.addHeading("FAULT: " + description) }
 
 func (t *trace) addWrite(w write) {
-	t.add(action{text: w.verb + " " + w.object, paths: w.paths, isRoutine: w.subresource == "status"})
+	t.add(action{text: w.verb + " " + w.object, paths: w.paths, isFrequent: w.subresource == "status"})
 }
 
 // add appends an action to the current section, or counts it as a repetition.
@@ -61,8 +61,8 @@ func (t *trace) add(a action) {
 	current := &t.sections[len(t.sections)-1]
 	for i := range current.actions {
 		earlier := &current.actions[i]
-		isEqual := earlier.text == a.text && earlier.quote == a.quote && earlier.isRoutine == a.isRoutine
-		if isEqual && (a.isRoutine || i == len(current.actions)-1 && slices.Equal(earlier.paths, a.paths)) {
+		isEqual := earlier.text == a.text && earlier.detail == a.detail && earlier.isFrequent == a.isFrequent
+		if isEqual && (a.isFrequent || i == len(current.actions)-1 && slices.Equal(earlier.paths, a.paths)) {
 			earlier.paths = slices.Compact(slices.Sorted(slices.Values(slices.Concat(earlier.paths, a.paths))))
 			earlier.count++
 			return
@@ -96,8 +96,8 @@ func (a action) describe(redact func(string) string) string {
 	if a.count > 1 {
 		text += fmt.Sprintf(" (%d times)", a.count)
 	}
-	if a.quote != "" {
-		return text + ": " + compare.Shorten(redact(a.quote))
+	if a.detail != "" {
+		return text + ": " + compare.Shorten(redact(a.detail))
 	}
 	return describeWrite(text, a.paths)
 }

@@ -19,7 +19,7 @@ func TestTraceCollapsesRepeatedLines(t *testing.T) {
 	add("create", "Pod/a-*", "")
 	for range 30 {
 		add("update", "Foo/a", "status", ".status.conditions[Ready].lastTransitionTime", ".status.observedGeneration")
-		tr.add(action{text: "rejected PUT foos/a for a conflict", isRoutine: true})
+		tr.add(action{text: "rejected PUT foos/a for a conflict", isFrequent: true})
 	}
 	add("update", "Foo/a", "status", ".status.conditions[Ready].lastTransitionTime", ".status.conditions[Ready].status")
 	add("delete", "Pod/a-*", "")

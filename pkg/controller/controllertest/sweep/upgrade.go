@@ -12,33 +12,33 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// upgradeRun is the name of the run that tests an upgrade.
-const upgradeRun = "upgrade"
+// upgradeRunName is the name of the run that tests an upgrade.
+const upgradeRunName = "upgrade"
 
-// playUpgrade returns a function that plays the scenario's Upgrade. plane has the previous CRDs.
-func playUpgrade(plane *controlplane.ControlPlane) func(*run, *result) error {
+// runUpgrade returns a function that plays the scenario's Upgrade. plane has the previous CRDs.
+func runUpgrade(plane *controlplane.ControlPlane) func(*run, *result) error {
 	return func(r *run, res *result) error {
 		c, upgrade := newChecker(r, res), r.scenario.Upgrade
 		if err := r.startController(upgrade.Previous); err != nil {
 			return err
 		}
-		if err := playSteps(c, 0, upgrade.AfterStep); err != nil || len(res.findings) > 0 {
+		if err := runSteps(c, 0, upgrade.AfterStep); err != nil || len(res.findings) > 0 {
 			return err // The caller reports that the previous version has failed.
 		}
 		if err := r.stopController(); err != nil {
 			return err
 		}
 
-		for n := upgrade.AfterStep; n < len(r.user.steps); n++ {
-			if step := r.user.steps[n]; len(step.want)+len(step.gone) == 0 {
+		for n := upgrade.AfterStep; n < len(r.executor.steps); n++ {
+			if step := r.executor.steps[n]; len(step.want)+len(step.gone) == 0 {
 				res.stepsWithoutWant = append(res.stepsWithoutWant, strconv.Itoa(n+1))
 			}
 		}
 
 		r.injector.inject(r.controller)
-		err := takeOver(c, plane)
+		err := upgradeController(c, plane)
 		if err == nil {
-			err = playRemainingSteps(c)
+			err = runRemainingSteps(c)
 		}
 		if r.ctx.Err() != nil {
 			err = context.Cause(r.ctx)
@@ -61,8 +61,8 @@ func playUpgrade(plane *controlplane.ControlPlane) func(*run, *result) error {
 	}
 }
 
-// takeOver updates the CRDs, starts the new version, and compares the objects at rest.
-func takeOver(c *checker, plane *controlplane.ControlPlane) error {
+// upgradeController updates the CRDs, starts the new version, and compares the objects at rest.
+func upgradeController(c *checker, plane *controlplane.ControlPlane) error {
 	lastRevision, err := c.scope.cluster.currentRevision(c.ctx)
 	if err != nil {
 		return err
@@ -89,8 +89,8 @@ func takeOver(c *checker, plane *controlplane.ControlPlane) error {
 
 	history := c.recorder.history()
 	before, between := history.splitAt(lastRevision)
-	findings, changes := compare.CompareTakeover(compare.Takeover{
-		Before: before.latest(), Between: between, After: history.latest(), WritesStatus: c.requests.snapshot().statusWriters(),
+	findings, changes := compare.CompareUpgrade(compare.UpgradeSnapshot{
+		Before: before.latest(), Between: between, After: history.latest(), WritesStatus: c.requests.snapshot().objectsWithStatusWrites(),
 	}, c.normalizer)
 	findings, ignoredFindings := c.ignore.Filter(findings)
 	changes, ignoredChanges := c.ignore.Filter(changes)
@@ -99,15 +99,15 @@ func takeOver(c *checker, plane *controlplane.ControlPlane) error {
 	return nil
 }
 
-// playRemainingSteps plays the steps after the takeover. Unlike other runs, it goes on in spite of
+// runRemainingSteps plays the steps after the takeover. Unlike other runs, it goes on in spite of
 // a rollout, so that the rollout does not hide a step that no longer works.
-func playRemainingSteps(c *checker) error {
+func runRemainingSteps(c *checker) error {
 	if c.result.hasUnmetWant {
 		return nil
 	}
-	ofTakeover := c.result.findings
+	upgradeFindings := c.result.findings
 	c.result.findings = nil
-	err := playSteps(c, c.scenario.Upgrade.AfterStep, len(c.scenario.Steps))
-	c.result.findings = compare.AppendNew(ofTakeover, c.result.findings)
+	err := runSteps(c, c.scenario.Upgrade.AfterStep, len(c.scenario.Steps))
+	c.result.findings = compare.AppendNew(upgradeFindings, c.result.findings)
 	return err
 }

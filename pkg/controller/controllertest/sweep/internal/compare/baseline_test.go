@@ -176,7 +176,7 @@ func TestCompareCounts(t *testing.T) {
 	}
 }
 
-func TestExcuseSkippedStep(t *testing.T) {
+func TestFilterSkippedStep(t *testing.T) {
 	const a, b = "kind: Pod, metadata: {name: a}", "kind: Pod, metadata: {name: b}"
 	for _, test := range []struct {
 		reason                string
@@ -198,14 +198,14 @@ func TestExcuseSkippedStep(t *testing.T) {
 		}
 		findings := baseline.CompareState(0, newTestRun(t, 5).state(test.got...))
 
-		kept, excused := baseline.ExcuseSkippedStep(0, findings, skipped)
+		kept, causedBySkip := baseline.FilterSkippedStep(0, findings, skipped)
 
 		var got []string
 		for _, f := range kept {
 			got = append(got, f.Field.String())
 		}
-		if diff := cmp.Diff(test.want, got); diff != "" || len(kept)+len(excused) != len(findings) {
-			t.Errorf("%s: got %q excused, and the findings (-want +got):\n%s", test.reason, excused, diff)
+		if diff := cmp.Diff(test.want, got); diff != "" || len(kept)+len(causedBySkip) != len(findings) {
+			t.Errorf("%s: got %q excused, and the findings (-want +got):\n%s", test.reason, causedBySkip, diff)
 		}
 	}
 }

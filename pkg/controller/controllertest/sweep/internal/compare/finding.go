@@ -38,8 +38,8 @@ type Finding struct {
 	// Got and Want hold the values of the field. After an upgrade, Want holds the previous value.
 	Got, Want []string
 	// Message describes a finding of the kind Failed or StepBlocked. It may contain names and paths,
-	// but no values. Quote follows the Message, and may contain values, also from a Secret.
-	Message, Quote string
+	// but no values. Detail follows the Message, and may contain values, also from a Secret.
+	Message, Detail string
 }
 
 // Hidden replaces the data of a Secret in a report.
@@ -55,7 +55,7 @@ func (f Finding) describeProblem(redact func(string) string) string {
 	got, want := f.describeValues(f.Got, redact), f.describeValues(f.Want, redact)
 	switch f.Kind {
 	case Failed, StepBlocked:
-		return strings.TrimSpace(f.Message + " " + redact(f.Quote))
+		return strings.TrimSpace(f.Message + " " + redact(f.Detail))
 	case ChangedByRestart:
 		return "has changed with the restart"
 	case DeletedByUpgrade:

@@ -30,8 +30,8 @@ type leaf struct {
 	value any
 }
 
-// literal is a value that is printed without quotes.
-type literal string
+// unquoted is a value that is printed without quotes.
+type unquoted string
 
 // flatten returns the leaves at and below a path. A field that is null counts as missing.
 func flatten(path string, value any) (leaves []leaf) {
@@ -46,7 +46,7 @@ func flatten(path string, value any) (leaves []leaf) {
 			leaves = append(leaves, flatten(path+"."+name, child)...)
 		}
 		if len(leaves) == 0 {
-			return []leaf{{path, literal(emptyMap)}}
+			return []leaf{{path, unquoted(emptyMap)}}
 		}
 		return leaves
 	case []any:
@@ -60,7 +60,7 @@ func flatten(path string, value any) (leaves []leaf) {
 // is one difference and does not shift all others. The order is then a field of its own.
 func flattenList(path string, items []any) (leaves []leaf) {
 	if len(items) == 0 {
-		return []leaf{{path, literal(emptyList)}}
+		return []leaf{{path, unquoted(emptyList)}}
 	}
 	names := itemNames(path, items)
 	for i, item := range items {
@@ -69,13 +69,13 @@ func flattenList(path string, items []any) (leaves []leaf) {
 			key = names[i]
 		}
 		if item == nil {
-			item = literal("null")
+			item = unquoted("null")
 		}
 		leaves = append(leaves, flatten(path+"["+key+"]", item)...)
 	}
 	// In the metadata and the status, the order only shows which item was added first.
 	if len(names) > 1 && !isBelow(path, ".metadata") && !IsStatus(path) {
-		leaves = append(leaves, leaf{path + orderSuffix, literal(strings.Join(names, ", "))})
+		leaves = append(leaves, leaf{path + orderSuffix, unquoted(strings.Join(names, ", "))})
 	}
 	return leaves
 }

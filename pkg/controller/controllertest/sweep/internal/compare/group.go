@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// symptom is the part of a finding that decides whether two runs have the same problem. It leaves
+// findingKey is the part of a finding that decides whether two runs have the same problem. It leaves
 // out the values of a field, which often depend on the step.
-type symptom struct {
-	kind           Kind
-	field          Field
-	surplus        int // 1 if there are more values than expected, -1 if there are fewer, and otherwise 0.
-	message, quote string
+type findingKey struct {
+	kind            Kind
+	field           Field
+	countSign       int // 1 if there are more values than expected, -1 if there are fewer, and otherwise 0.
+	message, detail string
 }
 
-func symptomOf(f Finding) symptom {
-	return symptom{f.Kind, f.Field, cmp.Compare(len(f.Got), len(f.Want)), f.Message, f.Quote}
+func keyOf(f Finding) findingKey {
+	return findingKey{f.Kind, f.Field, cmp.Compare(len(f.Got), len(f.Want)), f.Message, f.Detail}
 }
 
 // Cause is a group of runs that probably show the same bug.
@@ -32,18 +32,18 @@ type Cause struct {
 // latest cause that has introduced one of its findings. Every finding of every run is therefore
 // shown by some cause. The price is that one bug can be split into several causes.
 func Group(runs [][]Finding) (causes []Cause) {
-	causeOf := map[symptom]int{}
+	causeOf := map[findingKey]int{}
 	for run, findings := range runs {
 		cause, latest := Cause{Runs: []int{run}}, -1
 		for _, f := range findings {
-			if n, isKnown := causeOf[symptomOf(f)]; isKnown {
+			if n, isKnown := causeOf[keyOf(f)]; isKnown {
 				cause.Known, latest = append(cause.Known, f), max(latest, n)
 			} else {
 				cause.New = append(cause.New, f)
 			}
 		}
 		for _, f := range cause.New {
-			causeOf[symptomOf(f)] = len(causes)
+			causeOf[keyOf(f)] = len(causes)
 		}
 		if len(cause.New) > 0 {
 			causes = append(causes, cause)
@@ -64,7 +64,7 @@ func (f Finding) DependsOnBaseline() bool {
 // have shown, with the same values, before their fault was injected.
 func WithoutNondeterminism(findings, withoutFault []Finding) []Finding {
 	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool {
-		isSame := func(other Finding) bool { return symptomOf(other) == symptomOf(f) && slices.Equal(other.Got, f.Got) }
+		isSame := func(other Finding) bool { return keyOf(other) == keyOf(f) && slices.Equal(other.Got, f.Got) }
 		return f.DependsOnBaseline() && slices.ContainsFunc(withoutFault, isSame)
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// nearPresent is how far from the start of a run a time may be and still count as the current time.
-const nearPresent = 24 * time.Hour
+// currentTimeWindow is how far from the start of a run a time may be and still count as the current time.
+const currentTimeWindow = 24 * time.Hour
 
 var (
 	timePattern = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d[\d:.]*(Z|[+-][\d:]+)?|\b\d{10}\b`)
@@ -179,7 +179,7 @@ func (n *Normalizer) replaceTime(text string) string {
 		const layout = "2006-01-02T15:04" // The seconds and the time zone make no difference here.
 		t, _ = time.Parse(layout, strings.Replace(text[:len(layout)], " ", "T", 1))
 	}
-	if t.Sub(n.now).Abs() > nearPresent || strings.Contains(n.scenario, text) {
+	if t.Sub(n.now).Abs() > currentTimeWindow || strings.Contains(n.scenario, text) {
 		return text
 	}
 	return "<time>"

@@ -20,27 +20,27 @@ type SkippedStep struct {
 	States map[int]State
 }
 
-// ExcuseSkippedStep divides the results of CompareState into the findings that remain, and the fields
+// FilterSkippedStep divides the results of CompareState into the findings that remain, and the fields
 // that a skipped step explains. A leftover object or field always remains. Any other difference is
 // excused if it also occurs when the controller skips the step entirely.
-func (b *Baseline) ExcuseSkippedStep(step int, findings []Finding, skipped SkippedStep) (kept []Finding, excused []Field) {
+func (b *Baseline) FilterSkippedStep(step int, findings []Finding, skipped SkippedStep) (kept []Finding, causedBySkip []Field) {
 	leftovers := sets.New[Field]()
 	if !skipped.NextStepOrphans {
 		leftovers = findLeftovers(findings)
 	}
 	state, isKnown := skipped.States[step]
-	history := sets.New(differingFields(b.steps[step].State, state)...)
+	skipDifferences := sets.New(differingFields(b.steps[step].State, state)...)
 
 	for _, f := range findings {
 		isLateRollout := f.Path == Rollouts && step == skipped.Step+1
-		isHistory := !isKnown || history.Has(f.Field) || history.Has(Field{Object: f.Object})
-		if isLateRollout || isHistory && !leftovers.Has(f.Field) {
-			excused = append(excused, f.Field)
+		isExplained := !isKnown || skipDifferences.Has(f.Field) || skipDifferences.Has(Field{Object: f.Object})
+		if isLateRollout || isExplained && !leftovers.Has(f.Field) {
+			causedBySkip = append(causedBySkip, f.Field)
 		} else {
 			kept = append(kept, f)
 		}
 	}
-	return kept, excused
+	return kept, causedBySkip
 }
 
 // findLeftovers returns the unexpected objects of each kind that has more objects than expected, and

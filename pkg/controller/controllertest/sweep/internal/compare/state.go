@@ -81,9 +81,9 @@ func comparableValue(o *unstructured.Unstructured, l leaf) any {
 	switch {
 	case IsStatus(l.path) && strings.HasSuffix(l.path, ".observedGeneration"):
 		if l.value == o.GetGeneration() {
-			return literal("<current>")
+			return unquoted("<current>")
 		}
-		return literal("<outdated>")
+		return unquoted("<outdated>")
 	case isText && (isSecret(o) && isBelow(l.path, ".data") || o.GetKind() == "ConfigMap" && isBelow(l.path, ".binaryData")):
 		// The namespace in a connection string could not be recognized in base64.
 		if decoded, err := base64.StdEncoding.DecodeString(text); err == nil {

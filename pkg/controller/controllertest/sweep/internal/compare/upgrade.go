@@ -6,9 +6,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Takeover holds the objects of a run around the time at which another version of the controller
+// UpgradeSnapshot holds the objects of a run around the time at which another version of the controller
 // takes over.
-type Takeover struct {
+type UpgradeSnapshot struct {
 	// Before and After hold the objects at rest. Between holds every version that was stored
 	// meanwhile, because a template that is changed and changed back still restarts the pods.
 	Before, Between, After []*unstructured.Unstructured
@@ -16,13 +16,13 @@ type Takeover struct {
 	WritesStatus map[string]bool
 }
 
-// CompareTakeover returns what a takeover has changed. The findings are the changes that disturb a
+// CompareUpgrade returns what a takeover has changed. The findings are the changes that disturb a
 // workload: a rollout, a deleted or recreated object, and a new value for a key of a Secret. All
 // other changes are returned separately, apart from new timestamps.
-func CompareTakeover(t Takeover, n *Normalizer) (findings, otherChanges []Finding) {
-	created := slices.DeleteFunc(slices.Clone(t.After), func(o *unstructured.Unstructured) bool { return withUIDOf(o, t.Before) != nil })
-	for _, before := range t.Before {
-		name, after := n.NameOf(before), withUIDOf(before, t.After)
+func CompareUpgrade(s UpgradeSnapshot, n *Normalizer) (findings, otherChanges []Finding) {
+	created := slices.DeleteFunc(slices.Clone(s.After), func(o *unstructured.Unstructured) bool { return withUIDOf(o, s.Before) != nil })
+	for _, before := range s.Before {
+		name, after := n.NameOf(before), withUIDOf(before, s.After)
 		if after == nil || after.GetDeletionTimestamp() != nil && before.GetDeletionTimestamp() == nil {
 			deletion := Finding{Kind: DeletedByUpgrade, Field: Field{name, Deletions}}
 			after = nil
@@ -33,14 +33,14 @@ func CompareTakeover(t Takeover, n *Normalizer) (findings, otherChanges []Findin
 			findings = append(findings, deletion)
 		}
 
-		for _, version := range t.Between {
+		for _, version := range s.Between {
 			if version.GetUID() == before.GetUID() {
 				findings = AppendNew(findings, disruptiveChanges(name, before, version, n))
 			}
 		}
 		if after != nil {
 			findings = AppendNew(findings, disruptiveChanges(name, before, after, n))
-			otherChanges = AppendNew(otherChanges, normalizedChanges(before, after, t.WritesStatus, n))
+			otherChanges = AppendNew(otherChanges, normalizedChanges(before, after, s.WritesStatus, n))
 		}
 	}
 	otherChanges = slices.DeleteFunc(otherChanges, func(f Finding) bool { return hasField(findings, f.Field) })

@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestCompareTakeover(t *testing.T) {
+func TestCompareUpgrade(t *testing.T) {
 	web := func(template string) string {
 		return "kind: Deployment, metadata: {name: web, uid: $UID1}, spec: {template: {" + template + "}}"
 	}
@@ -70,22 +70,22 @@ func TestCompareTakeover(t *testing.T) {
 			wantOther: []string{"Foo/a .status.version: has changed from 1 to 2"},
 		},
 	} {
-		r, takeover := newTestRun(t, 1), Takeover{WritesStatus: map[string]bool{"Foo/a": true}}
+		r, snapshot := newTestRun(t, 1), UpgradeSnapshot{WritesStatus: map[string]bool{"Foo/a": true}}
 		if test.before != "" {
-			takeover.Before = r.objects(test.before)
+			snapshot.Before = r.objects(test.before)
 		}
 		if test.between != "" {
-			takeover.Between = r.objects(test.between)
+			snapshot.Between = r.objects(test.between)
 		}
 		if test.after != "" {
-			takeover.After = r.objects(test.after)
+			snapshot.After = r.objects(test.after)
 		}
 		ignore, err := ParseIgnoreList(test.ignore)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		findings, other := CompareTakeover(takeover, r.Normalizer)
+		findings, other := CompareUpgrade(snapshot, r.Normalizer)
 		findings, _ = ignore.Filter(findings)
 
 		if diff := cmp.Diff([][]string{test.want, test.wantOther}, [][]string{describeAll(findings), describeAll(other)}); diff != "" {
