@@ -11,26 +11,28 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// Outcome is what a run has led to at the end of one step.
+// Outcome holds the result of one step of a scenario: the state of the objects, and counts of the
+// controller's actions.
 type Outcome struct {
 	State State
-	// Counts says how often the controller has created, deleted or rolled out each object since the
-	// start of the run. The path of each key is Creations, Deletions or Rollouts.
+	// Counts records how often the controller created, deleted or rolled out each object since the
+	// start of the run. The Path of each key is Creations, Deletions or Rollouts.
 	Counts map[Field]int
 }
 
-// Baseline holds what the runs without faults have in common. It is never modified, so it is safe
-// for concurrent use.
+// Baseline holds the expected outcome of each step, which is learned from the runs without faults.
+// It is immutable and therefore safe for concurrent use.
 type Baseline struct {
-	steps []Outcome // The state of the first run, and the highest counts of any run.
+	steps []Outcome // the states of the first run, and the highest counts of any run
 
-	varying     sets.Set[Field]          // These fields have another value in some run.
-	optional    sets.Set[Field]          // These fields are missing in some run.
-	varyingKeys map[Field]*regexp.Regexp // These maps and lists have other keys in each run.
+	varying     sets.Set[Field]          // fields whose values differ between runs
+	optional    sets.Set[Field]          // fields that are missing in some runs
+	varyingKeys map[Field]*regexp.Regexp // maps and lists whose keys differ between runs
 }
 
-// NewBaseline merges runs without faults, each of which has an Outcome for every step. It returns an
-// error if an object that is not ignored exists in only some of the runs.
+// NewBaseline builds a Baseline from runs without faults. runs[i][j] is the outcome of step j in
+// run i. NewBaseline returns an error if an object exists in only some of the runs, unless the
+// object is in the ignore list.
 func NewBaseline(runs [][]Outcome, ignore IgnoreList) (*Baseline, error) {
 	b := &Baseline{varying: sets.New[Field](), optional: sets.New[Field](), varyingKeys: map[Field]*regexp.Regexp{}}
 	for step, first := range runs[0] {
@@ -48,7 +50,9 @@ func NewBaseline(runs [][]Outcome, ignore IgnoreList) (*Baseline, error) {
 	return b, nil
 }
 
-// learnDifferences records the fields in which two baseline runs differ after the same step.
+// learnDifferences compares the states of two runs without faults after the same step, and marks
+// the differing fields as varying. It returns an error if an object is missing from one state,
+// unless the object is in the ignore list.
 func (b *Baseline) learnDifferences(first, other State, ignore IgnoreList) error {
 	var onlyInFirst, onlyInOther []Field
 	for _, f := range differingFields(first, other) {
@@ -76,8 +80,9 @@ func (b *Baseline) learnDifferences(first, other State, ignore IgnoreList) error
 
 var pathElement = regexp.MustCompile(`\[[^\]]*\]|\.[^.\[]*`)
 
-// learnVaryingKey records a pattern if two fields differ in exactly one key, as .status.pods[web-x7k2p]
-// and .status.pods[web-4rsbw] do. Every further run will have yet another key there.
+// learnVaryingKey detects map keys and list item names that differ in every run. If the paths of f
+// and g differ in exactly one key, it records a pattern that matches any key at that position. For
+// example, .status.pods[web-x7k2p] and .status.pods[web-4rsbw] result in .status.pods[*].
 func (b *Baseline) learnVaryingKey(f, g Field) {
 	elements, others := pathElement.FindAllString(f.Path, -1), pathElement.FindAllString(g.Path, -1)
 	if f.Object != g.Object || len(elements) != len(others) {
@@ -111,8 +116,9 @@ func (b *Baseline) hasVaryingKey(f Field) bool {
 	return false
 }
 
-// NotCompared returns the sorted fields that vary between the baseline runs. A * in a path stands
-// for the keys that vary. A key that all baseline runs have in the same place is still compared.
+// NotCompared returns the fields whose values are not compared because they vary between the runs
+// without faults. The result is sorted. A * in a path represents keys that vary. If a key at that
+// position is the same in all runs, it is still compared.
 func (b *Baseline) NotCompared() []Field {
 	fields := slices.Collect(maps.Keys(b.varyingKeys))
 	for f := range b.varying {
@@ -124,7 +130,7 @@ func (b *Baseline) NotCompared() []Field {
 	return fields
 }
 
-// Fields returns every field that the baseline has after any step.
+// Fields returns all fields that appear in the baseline after any step, in no particular order.
 func (b *Baseline) Fields() []Field {
 	fields := b.varying.Clone()
 	for _, step := range b.steps {
@@ -134,8 +140,9 @@ func (b *Baseline) Fields() []Field {
 	return fields.UnsortedList()
 }
 
-// CompareState returns the differences between a state and the baseline after the same step. If the
-// value of a field varies between the baseline runs, it only checks that the field is present.
+// CompareState returns the differences between got and the expected state after the given step. If
+// the value of a field varies between the runs without faults, CompareState only checks that the
+// field is present.
 func (b *Baseline) CompareState(step int, got State) (findings []Finding) {
 	want := b.steps[step].State
 	for _, f := range differingFields(want, got) {
@@ -150,7 +157,9 @@ func (b *Baseline) CompareState(step int, got State) (findings []Finding) {
 	return findings
 }
 
-// CompareCounts returns what has happened more often up to a step than in any baseline run.
+// CompareCounts returns a finding for each object that was created, deleted or rolled out more
+// often than in any run without faults. got holds the counts from the start of the run through the
+// given step.
 func (b *Baseline) CompareCounts(step int, got map[Field]int) (findings []Finding) {
 	for _, f := range slices.SortedFunc(maps.Keys(got), Field.Compare) {
 		if want := b.steps[step].Counts[f]; got[f] > want {
@@ -162,8 +171,9 @@ func (b *Baseline) CompareCounts(step int, got map[Field]int) (findings []Findin
 	return findings
 }
 
-// CompareRestart returns the random values, such as passwords, that differ between the states of one
-// run before and after a restart. CompareState cannot see those.
+// CompareRestart returns a finding for each random value, such as a password, that changed when the
+// controller restarted. before and after are states from the same run. CompareState cannot detect
+// these changes, because it does not compare random values.
 func (b *Baseline) CompareRestart(before, after State) (findings []Finding) {
 	for _, f := range differingFields(before, after) {
 		if b.varying.Has(f) && !b.optional.Has(f) {

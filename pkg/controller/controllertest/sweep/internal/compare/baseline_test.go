@@ -180,7 +180,7 @@ func TestFilterSkippedStep(t *testing.T) {
 	const a, b = "kind: Pod, metadata: {name: a}", "kind: Pod, metadata: {name: b}"
 	for _, test := range []struct {
 		reason                string
-		baseline, got, missed []string // missed is the state of the run that has missed the step.
+		baseline, got, missed []string // missed is the state of the run that skipped the step.
 		want                  []string
 	}{
 		{"one more object is left over", []string{a}, []string{a, b}, nil, []string{"Pod/b"}},

@@ -5,48 +5,54 @@ import (
 	"strings"
 )
 
-// Kind says how a finding was made.
+// Kind is the category of a Finding.
 type Kind int
 
 // The kinds of findings.
 const (
-	// Differs means that a field, or the number of objects with one name, differs from the baseline.
+	// Differs means that a field, or the number of objects with the same normalized name, differs
+	// from the baseline.
 	Differs Kind = iota
-	// TooOften means that an object was created, deleted or rolled out more often than in the baseline.
+	// TooOften means that an object was created, deleted or rolled out more often than in the
+	// baseline.
 	TooOften
-	// ChangedByRestart means that a restart of the controller has changed a random value.
+	// ChangedByRestart means that a restart of the controller changed a random value.
 	ChangedByRestart
-	// StepBlocked means that the user could not take a step that the baseline runs could take.
+	// StepBlocked means that a step could not be executed, although it worked in the baseline runs.
 	StepBlocked
-	// Failed means that something is wrong whatever the baseline shows, such as a violated invariant.
+	// Failed means that something is wrong regardless of the baseline, such as a violated
+	// invariant.
 	Failed
 
-	// RolledOutByUpgrade means that an upgrade has changed a field of a pod template.
+	// RolledOutByUpgrade means that an upgrade changed a field of a pod template.
 	RolledOutByUpgrade
-	// ChangedByUpgrade means that an upgrade has changed any other field, or created an object.
+	// ChangedByUpgrade means that an upgrade changed any other field, or created an object.
 	ChangedByUpgrade
-	// DeletedByUpgrade means that an upgrade has deleted an object.
+	// DeletedByUpgrade means that an upgrade deleted an object.
 	DeletedByUpgrade
-	// RecreatedByUpgrade means that an upgrade has deleted an object and created it again.
+	// RecreatedByUpgrade means that an upgrade deleted an object and created it again.
 	RecreatedByUpgrade
 )
 
-// Finding describes one way in which a run has gone wrong.
+// Finding describes one problem that a test run detected, such as a field with an unexpected value.
 type Finding struct {
 	Kind Kind
 	Field
-	// Got and Want hold the values of the field. After an upgrade, Want holds the previous value.
+	// Got and Want hold the actual and the expected values of the field. For an upgrade, Want holds
+	// the values from before the upgrade.
 	Got, Want []string
-	// Message describes a finding of the kind Failed or StepBlocked. It may contain names and paths,
-	// but no values. Detail follows the Message, and may contain values, also from a Secret.
+	// Message and Detail describe a finding of kind Failed or StepBlocked. Message can contain
+	// names and paths, but must not contain values. Detail is printed after Message. It can contain
+	// values, including Secret data, and is redacted.
 	Message, Detail string
 }
 
 // Hidden replaces the data of a Secret in a report.
 const Hidden = "<hidden>"
 
-// Describe returns one line for a report. It passes all values through redact, and never the name
-// or the path, so that a user can copy those into the ignore list.
+// Describe formats the finding as one line of a report. It passes all values through redact. The
+// object name and the field path are never redacted, so that they can be copied into the ignore
+// list.
 func (f Finding) Describe(redact func(string) string) string {
 	return f.Field.String() + ": " + f.describeProblem(redact)
 }
@@ -78,7 +84,7 @@ func (f Finding) describeProblem(redact func(string) string) string {
 		return "is missing"
 	case f.Path == "":
 		return fmt.Sprintf("%d exist, expected %d", len(f.Got), len(f.Want))
-	case got == want: // The values differ only in a part that is hidden.
+	case got == want: // The values differ only in a redacted part.
 		return "has another value than expected"
 	}
 	return fmt.Sprintf("got %s, expected %s", got, want)
@@ -99,7 +105,7 @@ func (f Finding) describeValues(values []string, redact func(string) string) str
 	case isCount:
 		return Summarize(values, 3)
 	case strings.HasPrefix(f.Object, "Secret/") && !isBelow(f.Path, ".metadata.ownerReferences"):
-		return Hidden // An annotation can hold the data too.
+		return Hidden // The annotations of a Secret can also contain its data.
 	}
 	var shown []string
 	for _, value := range values {
@@ -108,7 +114,7 @@ func (f Finding) describeValues(values []string, redact func(string) string) str
 	return Summarize(shown, 3)
 }
 
-// Shorten truncates a text to 200 characters.
+// Shorten truncates text to 200 characters, and appends an ellipsis if the text was longer.
 func Shorten(text string) string {
 	const longest = 200
 	if runes := []rune(text); len(runes) > longest {
@@ -117,7 +123,8 @@ func Shorten(text string) string {
 	return text
 }
 
-// Summarize joins the first n items, and counts the rest.
+// Summarize joins the first n items with commas and counts the remaining items, as in "a, b and 3
+// more".
 func Summarize(items []string, n int) string {
 	if len(items) <= n {
 		return strings.Join(items, ", ")

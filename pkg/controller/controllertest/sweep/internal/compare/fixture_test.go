@@ -13,7 +13,7 @@ import (
 
 var present = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-// testRun stands for one run of a sweep. Each run has another namespace, time and random value.
+// testRun simulates one run of a sweep. Each run has a different namespace, time and random value.
 type testRun struct {
 	*testing.T
 	*Normalizer

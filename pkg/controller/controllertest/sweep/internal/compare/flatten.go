@@ -9,31 +9,33 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// These values stand for a map and a list without content. An empty map can mean the opposite of a
-// missing one, for example as a label selector.
+// These values represent an empty map and an empty list. They are recorded because an empty map can
+// mean the opposite of a missing map, for example in a label selector.
 const (
 	emptyMap  = "{}"
 	emptyList = "[]"
 )
 
-// orderSuffix ends the path of a field that holds the order of a list whose items have names.
+// orderSuffix is appended to the path of a list to form a synthetic field, such as
+// ".spec.env(order)". That field holds the names of the list items in order.
 const orderSuffix = "(order)"
 
-// serverFields lists the fields that the API server maintains, which are never compared.
+// serverFields lists the fields that the API server maintains. They are never compared.
 var serverFields = sets.New(".metadata.uid", ".metadata.resourceVersion", ".metadata.generation",
 	".metadata.creationTimestamp", ".metadata.managedFields", ".metadata.selfLink")
 
-// leaf is a field that has no fields below it. Its value is a string, a bool, an int64, a float64
-// or a literal.
+// leaf is a field without nested fields, together with its path. The type of the value is string,
+// bool, int64, float64 or unquoted.
 type leaf struct {
 	path  string
 	value any
 }
 
-// unquoted is a value that is printed without quotes.
+// unquoted is a string that is printed without quotes, such as the placeholder {} for an empty map.
 type unquoted string
 
-// flatten returns the leaves at and below a path. A field that is null counts as missing.
+// flatten converts a decoded JSON value into a flat list of paths and scalar values. path is the
+// path of value itself. Null fields and the fields in serverFields are omitted.
 func flatten(path string, value any) (leaves []leaf) {
 	if serverFields.Has(path) {
 		return nil
@@ -56,8 +58,9 @@ func flatten(path string, value any) (leaves []leaf) {
 	}
 }
 
-// flattenList identifies the items of a list by their names if they have any, so that one more item
-// is one difference and does not shift all others. The order is then a field of its own.
+// flattenList flattens a list. If all items have unique names, their paths use the names instead of
+// indexes, as in ".env[HOME]". An inserted item then causes one difference instead of shifting all
+// later items. The order of the names is recorded as a separate field.
 func flattenList(path string, items []any) (leaves []leaf) {
 	if len(items) == 0 {
 		return []leaf{{path, unquoted(emptyList)}}
@@ -73,14 +76,16 @@ func flattenList(path string, items []any) (leaves []leaf) {
 		}
 		leaves = append(leaves, flatten(path+"["+key+"]", item)...)
 	}
-	// In the metadata and the status, the order only shows which item was added first.
+	// In the metadata and the status, the order is not compared, because it only shows which item
+	// was added first.
 	if len(names) > 1 && !isBelow(path, ".metadata") && !IsStatus(path) {
 		leaves = append(leaves, leaf{path + orderSuffix, unquoted(strings.Join(names, ", "))})
 	}
 	return leaves
 }
 
-// itemNames returns a name for each item of a list, or nil if some have no name or the same name.
+// itemNames returns the name of each list item. That is the type for a condition, the string itself
+// for a finalizer, and otherwise the name field. It returns nil if a name is missing or duplicated.
 func itemNames(path string, items []any) (names []string) {
 	for _, item := range items {
 		fields, _ := item.(map[string]any)
@@ -98,14 +103,15 @@ func itemNames(path string, items []any) (names []string) {
 	return names
 }
 
-// isBelow reports whether path is ancestor, or names something inside ancestor.
+// isBelow reports whether path equals ancestor or is nested in it. For example, ".spec.replicas" is
+// below ".spec".
 func isBelow(path, ancestor string) bool {
 	rest, found := strings.CutPrefix(path, ancestor)
 	return found && (rest == "" || strings.ContainsAny(rest[:1], ".[("))
 }
 
-// format returns the value of a leaf as it is compared and printed. Only strings are quoted, so the
-// number 1 differs from the string "1".
+// format converts a field value to the normalized string that is compared and printed. Only strings
+// are quoted, so that the number 1 differs from the string "1".
 func format(value any, normalize func(string) string) string {
 	switch value := value.(type) {
 	case string:
@@ -117,5 +123,5 @@ func format(value any, normalize func(string) string) string {
 	}
 }
 
-// IsStatus reports whether a path is in the status of an object.
+// IsStatus reports whether path is ".status" or a field inside it.
 func IsStatus(path string) bool { return isBelow(path, ".status") }

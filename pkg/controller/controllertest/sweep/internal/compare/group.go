@@ -5,12 +5,14 @@ import (
 	"slices"
 )
 
-// findingKey is the part of a finding that decides whether two runs have the same problem. It leaves
-// out the values of a field, which often depend on the step.
+// findingKey holds the parts of a Finding that determine whether two runs found the same problem.
+// It omits the field values, because they often depend on the step.
 type findingKey struct {
-	kind            Kind
-	field           Field
-	countSign       int // 1 if there are more values than expected, -1 if there are fewer, and otherwise 0.
+	kind  Kind
+	field Field
+	// countSign is 1 if there are more values than expected, -1 if there are fewer, and otherwise
+	// 0.
+	countSign       int
 	message, detail string
 }
 
@@ -18,19 +20,22 @@ func keyOf(f Finding) findingKey {
 	return findingKey{f.Kind, f.Field, cmp.Compare(len(f.Got), len(f.Want)), f.Message, f.Detail}
 }
 
-// Cause is a group of runs that probably show the same bug.
+// Cause is a group of failed test runs that were probably caused by the same bug.
 type Cause struct {
-	// Runs holds indexes into the argument of Group. The first run is the one to describe.
+	// Runs holds indexes into the slice that was passed to Group. The report describes the first of
+	// these runs in detail.
 	Runs []int
-	// New holds the findings of the first run that no earlier cause has. Known holds its other findings.
+	// New and Known split the findings of the first run. Known holds the findings that already
+	// appear in an earlier Cause, and New holds the remaining findings.
 	New, Known []Finding
 }
 
-// Group groups runs by their findings. runs holds the findings of each run, simplest run first.
+// Group groups test runs that probably failed because of the same bug. runs holds the findings of
+// each run, and must be sorted with the simplest run first.
 //
-// A run starts a new cause if it has a finding that no earlier cause shows. Any other run joins the
-// latest cause that has introduced one of its findings. Every finding of every run is therefore
-// shown by some cause. The price is that one bug can be split into several causes.
+// If a run has a finding that was not seen before, the run starts a new Cause. Otherwise, the run
+// is added to the most recent Cause that introduced one of its findings. As a result, every finding
+// appears in some Cause, but one bug can be split across several causes.
 func Group(runs [][]Finding) (causes []Cause) {
 	causeOf := map[findingKey]int{}
 	for run, findings := range runs {
@@ -54,14 +59,16 @@ func Group(runs [][]Finding) (causes []Cause) {
 	return causes
 }
 
-// DependsOnBaseline reports whether a finding only says that a run differs from the baseline. Such a
-// finding shows nondeterminism instead of a bug if it occurs without a fault.
+// DependsOnBaseline reports whether f is only a difference from the runs without faults, rather
+// than a problem in itself. If such a finding occurs without a fault, it indicates nondeterminism
+// and not a bug.
 func (f Finding) DependsOnBaseline() bool {
 	return f.Kind == Differs || f.Kind == TooOften || f.Kind == StepBlocked
 }
 
-// WithoutNondeterminism returns the findings that are not among the differences that other runs
-// have shown, with the same values, before their fault was injected.
+// WithoutNondeterminism returns a copy of findings without the differences that also appear, with
+// the same values, in withoutFault. withoutFault holds the differences that runs showed before any
+// fault was injected.
 func WithoutNondeterminism(findings, withoutFault []Finding) []Finding {
 	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool {
 		isSame := func(other Finding) bool { return keyOf(other) == keyOf(f) && slices.Equal(other.Got, f.Got) }

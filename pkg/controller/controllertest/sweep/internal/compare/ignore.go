@@ -12,13 +12,14 @@ type IgnoreList []IgnoreEntry
 
 // IgnoreEntry is one entry of an IgnoreList.
 type IgnoreEntry struct {
-	Text       string // The entry as the user has written it.
+	Text       string // the original, unparsed entry
 	expression *regexp.Regexp
 }
 
-// ParseIgnoreList parses entries that name an object ("ConfigMap/lock"), a field of any object
-// (".status.lastSync"), or both ("Foo/* .status.attempts"). A field includes everything below it,
-// and * stands for any text without a space.
+// ParseIgnoreList parses the entries of Scenario.Ignore. An entry names an object
+// ("ConfigMap/lock"), a field of any object (".status.lastSync"), or both ("Foo/*
+// .status.attempts"). An entry for a field also covers all nested fields. A * matches any text
+// without a space.
 func ParseIgnoreList(entries []string) (list IgnoreList, _ error) {
 	const endOfField = `($|[ .\[(])`
 	for _, entry := range entries {
@@ -38,10 +39,10 @@ func ParseIgnoreList(entries []string) (list IgnoreList, _ error) {
 	return list, nil
 }
 
-// Matches reports whether the entry covers a field.
+// Matches reports whether the entry matches the field f.
 func (e IgnoreEntry) Matches(f Field) bool { return e.expression.MatchString(f.String()) }
 
-// Matches reports whether any entry covers a field.
+// Matches reports whether any entry of the list matches the field f.
 func (l IgnoreList) Matches(f Field) bool {
 	return slices.ContainsFunc(l, func(e IgnoreEntry) bool { return e.Matches(f) })
 }
@@ -55,7 +56,8 @@ func (l IgnoreList) IgnoresChange(object string, paths []string) bool {
 	return !slices.ContainsFunc(paths, func(path string) bool { return !l.Matches(Field{object, path}) })
 }
 
-// Filter returns the findings that are not ignored, and the fields of the others.
+// Filter applies the ignore list to findings. kept holds the findings that match no entry, and
+// ignored holds the fields of the findings that were removed.
 func (l IgnoreList) Filter(findings []Finding) (kept []Finding, ignored []Field) {
 	for _, f := range findings {
 		rollouts := Field{f.Object, Rollouts}

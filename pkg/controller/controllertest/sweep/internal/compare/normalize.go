@@ -13,7 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// currentTimeWindow is how far from the start of a run a time may be and still count as the current time.
+// currentTimeWindow is the maximum distance between a timestamp and the start of the run for the
+// timestamp to be treated as the current time.
 const currentTimeWindow = 24 * time.Hour
 
 var (
@@ -23,31 +24,34 @@ var (
 	portPattern = regexp.MustCompile(`\b\d{5}\b`)
 )
 
-// Normalizer replaces the parts of names and values that are bound to differ between runs: the
-// run's namespace and ports, the current time, and the UIDs and generated names of its objects.
+// Normalizer makes objects from different test runs comparable. It replaces the parts of names and
+// values that always differ between runs with placeholders. These parts are the namespace, ports,
+// current timestamps, UIDs and generated names.
 //
-// It replaces only what it can recognize. Any other random value stays as it is, varies between the
-// baseline runs, and is then reported as not compared. A Normalizer is safe for concurrent use.
+// Other random values are left unchanged. They vary between the runs without faults, so the report
+// lists them as not compared. A Normalizer is safe for concurrent use.
 type Normalizer struct {
 	namespace string
 	now       time.Time
 	scenario  string
 
 	mu      sync.RWMutex
-	ports   map[string]string    // The variable for each port number.
-	uids    map[types.UID]string // The normalized name of each object.
-	deleted map[types.UID]bool   // Each object that SetDeleted has seen has an entry.
-	aliases []alias              // Longest first, because one name may contain another.
+	ports   map[string]string    // maps a port number to its variable
+	uids    map[types.UID]string // maps a UID to the normalized name of the object
+	deleted map[types.UID]bool   // contains every UID that was passed to SetDeleted
+	aliases []alias              // longest name first, because one name can contain another
 }
 
-// alias is the replacement for the name of an object that has another name in each run.
+// alias maps an object name that differs in each run to a stable replacement, for example
+// "web-x7k2p" to "web-*".
 type alias struct {
 	name, replacement string
-	uids              []types.UID // The objects that have had this name.
+	uids              []types.UID // all objects that ever had this name
 }
 
-// NewNormalizer returns a Normalizer for a run that starts at now. scenario is the text of the
-// run's steps. A time or a hash that occurs in that text is the same in all runs, and is not replaced.
+// NewNormalizer returns a Normalizer for a run that uses the given namespace and starts at the time
+// now. scenario is the text of all steps. Timestamps and hashes that appear in this text are not
+// replaced, because they are the same in every run.
 func NewNormalizer(namespace string, now time.Time, scenario string) *Normalizer {
 	return &Normalizer{
 		namespace: namespace, now: now, scenario: scenario,
@@ -62,15 +66,15 @@ func (n *Normalizer) AddPort(port, variable string) {
 	n.ports[port] = variable
 }
 
-// AddObject makes the Normalizer recognize the UID and the name of an object. It remembers both
-// after the object has been deleted, because a controller may reuse a generated name.
+// AddObject registers the UID and the name of o, so that the Normalizer can replace them. Both stay
+// registered after the object is deleted, because a controller can reuse a generated name.
 func (n *Normalizer) AddObject(o *unstructured.Unstructured) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if _, isKnown := n.uids[o.GetUID()]; isKnown {
 		return
 	}
-	const suffixLength = 5 // The API server appends this many characters to metadata.generateName.
+	const suffixLength = 5 // the API server appends this many characters to generateName
 	name, replacement := o.GetName(), o.GetName()
 	if prefix := o.GetGenerateName(); prefix != "" && strings.HasPrefix(name, prefix) && len(name) == len(prefix)+suffixLength {
 		replacement = prefix + "*"
@@ -84,16 +88,17 @@ func (n *Normalizer) AddObject(o *unstructured.Unstructured) {
 	n.uids[o.GetUID()] = n.objectName(o.GetKind(), o.GetNamespace(), name)
 }
 
-// SetDeleted records whether an object has been deleted. A reference to a deleted object then
-// differs from a reference to an existing object with the same normalized name.
+// SetDeleted records whether o is deleted. The Normalizer marks references to deleted objects, as
+// in "<deleted web-*>", so that they differ from references to existing objects.
 func (n *Normalizer) SetDeleted(o *unstructured.Unstructured, isDeleted bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.deleted[o.GetUID()] = isDeleted
 }
 
-// isNameDeleted reports whether no object has the name of an alias any more. An object that
-// SetDeleted has never seen does not count, because it may come from a dry run.
+// isNameDeleted reports whether all objects with the name a.name were deleted. It considers only
+// objects that were passed to SetDeleted, because other objects can come from a dry run. If there
+// are no such objects, it returns false.
 func (n *Normalizer) isNameDeleted(a alias) bool {
 	exists := func(uid types.UID) bool {
 		isDeleted, wasSeen := n.deleted[uid]
@@ -102,13 +107,15 @@ func (n *Normalizer) isNameDeleted(a alias) bool {
 	return !slices.ContainsFunc(a.uids, exists) && slices.ContainsFunc(a.uids, func(uid types.UID) bool { return n.deleted[uid] })
 }
 
-// NameOf returns a name for an object that is the same in all runs. It has the form Kind/name, or
-// Kind/namespace/name outside the run's namespace. A * stands for a generated part, a UID or a hash.
+// NameOf returns a name for o that is the same in all runs. The name has the form Kind/name, or
+// Kind/namespace/name if o is outside the run's namespace. Generated suffixes, UIDs and hashes in
+// the name are replaced with *.
 func (n *Normalizer) NameOf(o *unstructured.Unstructured) string {
 	return n.Name(o.GetKind(), o.GetNamespace(), o.GetName())
 }
 
-// Name is NameOf for the parts of a name. An empty name becomes *.
+// Name is like NameOf, but takes the kind, namespace and name instead of an object. An empty name
+// is replaced with *.
 func (n *Normalizer) Name(kind, namespace, name string) string {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
@@ -136,7 +143,8 @@ func (n *Normalizer) normalizeName(name string) string {
 	})
 }
 
-// Text normalizes a value, a path or a message.
+// Text returns text with its generated names, namespace, UIDs, current timestamps and ports
+// replaced by placeholders. The text can be a field value, a field path or a message.
 func (n *Normalizer) Text(text string) string {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
@@ -147,7 +155,8 @@ func (n *Normalizer) Text(text string) string {
 		text = strings.ReplaceAll(text, a.name, a.replacement)
 	}
 	text = n.replaceNamespace(text)
-	if !strings.ContainsAny(text, "0123456789") { // Most texts need none of the regular expressions.
+	// Fast path: most texts contain no digits, and need no regular expressions.
+	if !strings.ContainsAny(text, "0123456789") {
 		return text
 	}
 	text = uidPattern.ReplaceAllStringFunc(text, n.replaceUID)
@@ -170,7 +179,9 @@ func (n *Normalizer) replaceUID(uid string) string {
 	}
 }
 
-// replaceTime replaces a date with a time of day, or a Unix time in seconds, if it is near the present.
+// replaceTime returns "<time>" if text is a timestamp within a day of the start of the run. It
+// returns other timestamps unchanged, including timestamps that appear in the scenario. text must
+// be a date with a time of day, or a Unix time in seconds.
 func (n *Normalizer) replaceTime(text string) string {
 	var t time.Time
 	if seconds, err := strconv.ParseInt(text, 10, 64); err == nil {

@@ -6,23 +6,28 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// SkippedStep describes a step that the controller may have skipped, because the user took the next
-// step while the controller was down or its watch was late.
+// SkippedStep describes a scenario step that the controller may have missed. This happens if the
+// next step is executed while the controller is down or its watch is delayed.
 //
-// A level-triggered controller may skip such a step. Its objects then record another history than
-// in the baseline, for example in the number of a revision, and that is not a bug.
+// A level-triggered controller is allowed to skip an intermediate state. Its objects can then
+// differ from the baseline, for example in a revision number, and that is not a bug.
 type SkippedStep struct {
 	Step int
-	// NextStepOrphans is true if the next step deletes an object and asks to keep its children.
+	// NextStepOrphans is true if the next step deletes an object with the Orphan propagation
+	// policy.
 	NextStepOrphans bool
-	// States holds the state after each later step in a run whose controller has skipped the step
-	// entirely. It is nil while that run itself is being checked.
+	// States maps each later step to its state in the run where the controller was down for the
+	// entire step. It is nil while that run itself is being checked.
 	States map[int]State
 }
 
-// FilterSkippedStep divides the results of CompareState into the findings that remain, and the fields
-// that a skipped step explains. A leftover object or field always remains. Any other difference is
-// excused if it also occurs when the controller skips the step entirely.
+// FilterSkippedStep removes the findings that are expected when the controller misses a step.
+// findings must come from CompareState. The method returns the remaining findings and the fields of
+// the removed findings.
+//
+// A finding is removed if the same field also differs in the run where the controller was down for
+// the entire step. A finding about a leftover object or field is kept, unless the next step
+// deliberately orphans objects.
 func (b *Baseline) FilterSkippedStep(step int, findings []Finding, skipped SkippedStep) (kept []Finding, causedBySkip []Field) {
 	leftovers := sets.New[Field]()
 	if !skipped.NextStepOrphans {
@@ -43,8 +48,9 @@ func (b *Baseline) FilterSkippedStep(step int, findings []Finding, skipped Skipp
 	return kept, causedBySkip
 }
 
-// findLeftovers returns the unexpected objects of each kind that has more objects than expected, and
-// the unexpected fields of each object that has more fields than expected.
+// findLeftovers returns the objects and fields that the controller probably failed to clean up. An
+// unexpected object is a leftover if there are more objects of its kind than expected. An
+// unexpected field is a leftover if its object has more fields than expected.
 func findLeftovers(findings []Finding) sets.Set[Field] {
 	groupOf := func(f Finding) string {
 		if f.Path != "" {

@@ -11,26 +11,29 @@ import (
 )
 
 // Field identifies a field of an object, such as ".spec.replicas" of "Deployment/web". A Field with
-// an empty Path stands for the object itself.
+// an empty Path identifies the object itself.
 type Field struct{ Object, Path string }
 
 func (f Field) String() string { return strings.TrimSpace(f.Object + " " + f.Path) }
 
-// Compare orders fields by their object, and then by their path.
+// Compare orders fields by object name and then by path.
 func (f Field) Compare(other Field) int {
 	return cmp.Or(strings.Compare(f.Object, other.Object), strings.Compare(f.Path, other.Path))
 }
 
-// These paths do not name a part of an object, but count what has happened to the object.
+// These special values of Field.Path are not real fields. They count how often an object was
+// created, deleted or rolled out.
 const (
 	Creations = "(creations)"
 	Deletions = "(deletions)"
 	Rollouts  = "(rollouts)"
 )
 
-// State holds the normalized values of all fields of a run's objects. Objects with generated names
-// share one name, so each field has a sorted list with one value from each such object. The Field
-// for an object itself has one empty value for each object of that name.
+// State maps each field of a set of objects to its normalized values.
+//
+// A field can have several values, because objects with generated names share one normalized name,
+// such as "Pod/web-*". The list is sorted and holds one value per object. The Field with an empty
+// Path holds one empty string per object, so the length of that list is the number of objects.
 type State map[Field][]string
 
 func (s State) add(f Field, value string) {
@@ -38,17 +41,18 @@ func (s State) add(f Field, value string) {
 	s[f] = slices.Insert(s[f], position, value)
 }
 
-// Snapshot holds the objects of a run after a step.
+// Snapshot holds the objects that exist after one step of a scenario. It is the input of NewState.
 type Snapshot struct {
 	Objects []*unstructured.Unstructured
-	// BeforeStep holds the objects as they were before the step, to detect rollouts.
+	// BeforeStep holds the objects as they were before the step. It is used to detect rollouts.
 	BeforeStep []*unstructured.Unstructured
 	// WritesStatus holds the normalized names of the objects whose status the controller writes.
-	// The status of any other object is the work of another controller, and is left out.
+	// The status of all other objects is omitted, because it comes from other controllers.
 	WritesStatus map[string]bool
 }
 
-// NewState returns the normalized state of a snapshot.
+// NewState flattens the objects of the snapshot into fields, and normalizes their names and values
+// with n. The ignore list is only used to decide whether a change counts as a rollout.
 func NewState(snapshot Snapshot, n *Normalizer, ignore IgnoreList) State {
 	state := State{}
 	for _, o := range snapshot.Objects {
@@ -60,7 +64,8 @@ func NewState(snapshot Snapshot, n *Normalizer, ignore IgnoreList) State {
 			}
 		}
 
-		// The template itself may show a rollout only in a time or in a hash that is not compared.
+		// Record a rollout as a separate field. In the template itself, the only change might be a
+		// timestamp or a hash, and these are not compared.
 		if podTemplate(o) != nil {
 			isRolledOutSince := func(before *unstructured.Unstructured) bool {
 				return before.GetUID() == o.GetUID() && IsRollout(before, o, n, ignore)
@@ -75,7 +80,9 @@ func NewState(snapshot Snapshot, n *Normalizer, ignore IgnoreList) State {
 	return state
 }
 
-// comparableValue returns the value of a leaf in a form that can be the same in all runs.
+// comparableValue returns the value of the field l of the object o, converted so that it can be
+// compared between runs. It replaces an observedGeneration with "<current>" or "<outdated>", and
+// decodes the base64 data of Secrets and ConfigMaps.
 func comparableValue(o *unstructured.Unstructured, l leaf) any {
 	text, isText := l.value.(string)
 	switch {
@@ -85,7 +92,8 @@ func comparableValue(o *unstructured.Unstructured, l leaf) any {
 		}
 		return unquoted("<outdated>")
 	case isText && (isSecret(o) && isBelow(l.path, ".data") || o.GetKind() == "ConfigMap" && isBelow(l.path, ".binaryData")):
-		// The namespace in a connection string could not be recognized in base64.
+		// Decode the data so that it can be normalized. For example, a connection string can
+		// contain the namespace.
 		if decoded, err := base64.StdEncoding.DecodeString(text); err == nil {
 			return string(decoded)
 		}
@@ -99,22 +107,22 @@ func isSecret(o *unstructured.Unstructured) bool {
 
 const podTemplatePath = ".spec.template"
 
-// podTemplate returns the pod template of a workload, or nil for any other object.
+// podTemplate returns the spec.template field of o, or nil if there is no such field.
 func podTemplate(o *unstructured.Unstructured) any {
 	template, _, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "template")
 	return template
 }
 
-// IsRollout reports whether the pod template differs between two versions of an object, in a field
-// that is not ignored.
+// IsRollout reports whether the pod template changed between two versions of an object. Changes to
+// fields in the ignore list do not count.
 func IsRollout(before, after *unstructured.Unstructured, n *Normalizer, ignore IgnoreList) bool {
 	return slices.ContainsFunc(ChangedPaths(before, after), func(path string) bool {
 		return isBelow(path, podTemplatePath) && !ignore.Matches(Field{n.NameOf(after), n.Text(path)})
 	})
 }
 
-// ChangedPaths returns the sorted paths of the fields that differ between two versions of an object.
-// Neither the values nor the paths are normalized, so a new timestamp is a change.
+// ChangedPaths returns the sorted paths of the fields that differ between two versions of an
+// object. It does not normalize values or paths, so a new timestamp counts as a change.
 func ChangedPaths(before, after *unstructured.Unstructured) (paths []string) {
 	for _, f := range differingFields(rawState(before), rawState(after)) {
 		paths = append(paths, f.Path)
@@ -122,7 +130,8 @@ func ChangedPaths(before, after *unstructured.Unstructured) (paths []string) {
 	return paths
 }
 
-// rawState returns the fields of one object as they are. Their Object is empty.
+// rawState returns the fields of o without normalizing them. Field.Object is empty in all keys of
+// the result.
 func rawState(o *unstructured.Unstructured) State {
 	state := State{}
 	for _, l := range flatten("", o.Object) {
@@ -131,8 +140,9 @@ func rawState(o *unstructured.Unstructured) State {
 	return state
 }
 
-// differingFields returns the sorted fields in which two states differ. It leaves out a difference
-// that only follows from another, such as the fields of an object that is missing.
+// differingFields returns the fields that differ between the states a and b, in sorted order. It
+// omits redundant differences. For example, if an object is missing, it returns only the object and
+// not each of its fields.
 func differingFields(a, b State) (fields []Field) {
 	all := State{}
 	maps.Copy(all, a)
@@ -152,8 +162,9 @@ func differingFields(a, b State) (fields []Field) {
 	return fields
 }
 
-// isReordered reports whether the items that two versions of a list have in common are in another
-// order. Its arguments are the values of a field whose path ends with orderSuffix.
+// isReordered reports whether two versions of a list contain their common items in a different
+// order. Added and removed items are ignored. Each string in a and b holds the comma-separated item
+// names of one list, such as "x, y".
 func isReordered(a, b []string) bool {
 	onlyCommon := func(order, other string) []string {
 		others := strings.Split(other, ", ")
@@ -167,12 +178,14 @@ func isReordered(a, b []string) bool {
 	return false
 }
 
-// hasGainedContent reports whether a map or a list is empty in one state, and has fields in the other.
+// hasGainedContent reports whether the field f is an empty map or list in before, and has entries
+// in after.
 func hasGainedContent(f Field, before, after State) bool {
 	if len(after[f]) > 0 || !slices.Contains(before[f], emptyMap) && !slices.Contains(before[f], emptyList) {
 		return false
 	}
-	if len(after[Field{Object: f.Object}]) > 1 { // The content may belong to another object of that name.
+	// If several objects share this name, the entries could belong to another object.
+	if len(after[Field{Object: f.Object}]) > 1 {
 		return false
 	}
 	for other := range after {

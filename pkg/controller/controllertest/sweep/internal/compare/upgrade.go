@@ -6,19 +6,19 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// UpgradeSnapshot holds the objects of a run around the time at which another version of the controller
-// takes over.
+// UpgradeSnapshot holds the objects before, during and after an upgrade of the controller.
 type UpgradeSnapshot struct {
-	// Before and After hold the objects at rest. Between holds every version that was stored
-	// meanwhile, because a template that is changed and changed back still restarts the pods.
+	// Before and After hold the objects while the cluster is idle before and after the upgrade.
+	// Between holds every version that was stored during the upgrade. These versions matter because
+	// a pod template that is changed and then reverted still restarts the pods.
 	Before, Between, After []*unstructured.Unstructured
-	// WritesStatus is as in a Snapshot.
+	// WritesStatus holds the normalized names of the objects whose status the controller writes.
 	WritesStatus map[string]bool
 }
 
-// CompareUpgrade returns what a takeover has changed. The findings are the changes that disturb a
-// workload: a rollout, a deleted or recreated object, and a new value for a key of a Secret. All
-// other changes are returned separately, apart from new timestamps.
+// CompareUpgrade returns the changes that an upgrade of the controller made. findings holds the
+// changes that disrupt a workload: rollouts, deleted or recreated objects, and new values for
+// existing keys of a Secret. otherChanges holds all other changes, except for updated timestamps.
 func CompareUpgrade(s UpgradeSnapshot, n *Normalizer) (findings, otherChanges []Finding) {
 	created := slices.DeleteFunc(slices.Clone(s.After), func(o *unstructured.Unstructured) bool { return withUIDOf(o, s.Before) != nil })
 	for _, before := range s.Before {
@@ -54,8 +54,9 @@ func CompareUpgrade(s UpgradeSnapshot, n *Normalizer) (findings, otherChanges []
 	return findings, otherChanges
 }
 
-// disruptiveChanges returns the changes to a pod template, and to the existing keys of a Secret. It
-// compares the values as they are, because a new timestamp in a template also restarts the pods.
+// disruptiveChanges compares two versions of an object, and returns a finding for each change to
+// its pod template or to an existing key of a Secret. It does not normalize the values, because
+// even a new timestamp in a template restarts the pods.
 func disruptiveChanges(name string, before, after *unstructured.Unstructured, n *Normalizer) (findings []Finding) {
 	want, got := rawState(before), rawState(after)
 	for _, f := range differingFields(want, got) {
@@ -73,7 +74,8 @@ func disruptiveChanges(name string, before, after *unstructured.Unstructured, n 
 	return findings
 }
 
-// normalizedChanges returns the fields whose normalized values differ between two objects.
+// normalizedChanges returns a finding for each field whose normalized value differs between before
+// and after.
 func normalizedChanges(before, after *unstructured.Unstructured, writesStatus map[string]bool, n *Normalizer) (changes []Finding) {
 	stateOf := func(o *unstructured.Unstructured) State {
 		return NewState(Snapshot{Objects: []*unstructured.Unstructured{o}, WritesStatus: writesStatus}, n, nil)
@@ -85,7 +87,8 @@ func normalizedChanges(before, after *unstructured.Unstructured, writesStatus ma
 	return changes
 }
 
-// AppendNew appends the findings for which the first list has no finding about the same field yet.
+// AppendNew appends the elements of more to findings. It skips an element if findings already
+// contains a finding for the same field.
 func AppendNew(findings, more []Finding) []Finding {
 	for _, f := range more {
 		if !hasField(findings, f.Field) {
@@ -99,7 +102,7 @@ func hasField(findings []Finding, field Field) bool {
 	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Field == field })
 }
 
-// withUIDOf returns the object in a list that has the same UID as o, or nil.
+// withUIDOf returns the element of objects that has the same UID as o, or nil if there is none.
 func withUIDOf(o *unstructured.Unstructured, objects []*unstructured.Unstructured) *unstructured.Unstructured {
 	for _, other := range objects {
 		if other.GetUID() == o.GetUID() {
