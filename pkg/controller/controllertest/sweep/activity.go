@@ -8,30 +8,31 @@ import (
 
 const (
 	pollInterval = 50 * time.Millisecond
-	// briefIdle is how long the cluster has to be idle if its state is already known to be right.
+	// briefIdle is how long the cluster must be idle if its state is already known to be correct.
 	briefIdle = 250 * time.Millisecond
 )
 
-// activity measures how long a run has been idle. Repeating a request that has been sent since the
-// latest change does not count as activity, because many controllers poll, or retry in vain.
+// activity tracks how long the controller and the cluster have been idle. Object changes and
+// requests reset the idle time. A repeated request does not reset it unless something changed in
+// between, because many controllers poll or retry forever.
 type activity struct {
-	timeout time.Duration // This is Scenario.Timeout.
+	timeout time.Duration // Scenario.Timeout
 
 	mu       sync.Mutex
 	latest   time.Time
 	inFlight int
-	seen     map[string]bool // The requests since the latest change.
+	seen     map[string]bool // method and path of each request since the last change
 }
 
-// noteChange records something that the controller may react to, such as a changed object or the
-// end of a fault.
+// noteChange resets the idle time. It is called for every event that the controller might react to,
+// such as an object change or the end of a fault.
 func (a *activity) noteChange() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.latest, a.seen = time.Now(), map[string]bool{}
 }
 
-// noteRequest records the start of a request. The caller has to call done at its end.
+// noteRequest records the start of a request. The caller must call done when the request finishes.
 func (a *activity) noteRequest(methodAndPath string) (done func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -48,16 +49,16 @@ func (a *activity) noteRequest(methodAndPath string) (done func()) {
 	}
 }
 
-// isIdleFor reports whether there has been no activity for at least the given time.
+// isIdleFor reports whether no request is in flight and there has been no activity for at least d.
 func (a *activity) isIdleFor(d time.Duration) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.inFlight == 0 && time.Since(a.latest) >= d
 }
 
-// waitFor polls a condition until it is true or returns an error. It gives up and returns false
-// after the run has been idle for the timeout, so that a slow machine does not fail the run. If the
-// run is never idle, it gives up after three times the timeout.
+// waitFor polls condition until it returns true or an error. It gives up and returns false once the
+// cluster has been idle for a.timeout. Counting only idle time prevents failures on slow machines.
+// If the cluster never becomes idle, waitFor gives up after three times a.timeout.
 func (a *activity) waitFor(ctx context.Context, condition func() (bool, error)) (bool, error) {
 	for start := time.Now(); ; {
 		waited := time.Since(start)

@@ -11,20 +11,27 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// baseline holds what the runs without faults have in common.
+// baseline holds the expected behavior of the controller: the object states and the requests that
+// all runs without faults have in common.
 type baseline struct {
 	*compare.Baseline
 	commonRequests
-	secrets []string // The data of Secrets that the expected values may contain.
+	secrets []string // Secret data to redact from the expected values
 }
 
-// commonRequests holds the requests that all baseline runs have sent.
+// commonRequests holds the requests that the controller sent in every run without faults.
 type commonRequests struct {
-	writes        []writeID        // This and reads leave out the requests at startup.
-	reads         []readID         // These are the GETs and LISTs, without the watches.
-	occasional    []string         // This describes the requests that only some baseline runs have sent.
-	listedAtStart sets.Set[string] // The resources that the controller lists or watches at startup.
-	watched       sets.Set[string] // The watched resources that the controller or a step writes.
+	// writes lists the write requests, except for writes during startup.
+	writes []writeID
+	// reads lists the GET and LIST requests, except for watches and for reads during startup.
+	reads []readID
+	// occasional describes the requests that the controller sent in only some of the runs.
+	occasional []string
+	// listedAtStart holds the resources that the controller lists or watches during startup.
+	listedAtStart sets.Set[string]
+	// watched holds the resources that the controller watches and that the controller or a step
+	// writes.
+	watched sets.Set[string]
 }
 
 func newBaseline(runs []*result, steps int, ignore compare.IgnoreList) (*baseline, error) {
@@ -41,7 +48,8 @@ func newBaseline(runs []*result, steps int, ignore compare.IgnoreList) (*baselin
 	}
 	var err error
 	if b.Baseline, err = compare.NewBaseline(outcomes, ignore); err != nil {
-		return nil, errors.New(err.Error() + "\n" + first.describeTrace(true)) // The error has names, and no values.
+		// The error contains names but no values, so it needs no redaction.
+		return nil, errors.New(err.Error() + "\n" + first.describeTrace(true))
 	}
 	return b, nil
 }
@@ -73,8 +81,9 @@ func findCommonRequests(runs []*result) commonRequests {
 	return common
 }
 
-// partitionByPresence returns the items that are in all lists, and those that are only in some. It
-// returns each item once, in the order of its first appearance.
+// partitionByPresence splits the items of the given lists into two groups. inAll holds the items
+// that appear in every list, and inSome holds all other items. Each item is returned once, in order
+// of first appearance.
 func partitionByPresence[T comparable](lists [][]T) (inAll, inSome []T) {
 	seen := sets.New[T]()
 	for _, item := range slices.Concat(lists...) {
@@ -90,7 +99,8 @@ func partitionByPresence[T comparable](lists [][]T) (inAll, inSome []T) {
 	return inAll, inSome
 }
 
-// describeWrites lists the writes of a step.
+// describeWrites returns a one-line summary of the writes that the controller sends in the given
+// step.
 func (c commonRequests) describeWrites(step int) string {
 	var writes []string
 	for _, w := range c.writes {

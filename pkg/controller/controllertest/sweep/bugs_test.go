@@ -1,6 +1,7 @@
 package sweep_test
 
-// Each controller in this file has a bug that a real controller has had, and a correct twin.
+// Each controller in this file has two variants. One variant has a bug that was seen in a real
+// controller. The other variant, called the twin, is correct.
 
 import (
 	"errors"
@@ -32,7 +33,7 @@ var bugs = map[string]bug{
 		restartAfterUpdate, []sweep.Step{
 			{Apply: deployment + "\n---\n" + spec("v: '1'"), NoFaults: true},
 			{Patch: spec("v: '2'")},
-			{Delete: spec(""), NoFaults: true}, // a fault that lasts through it must not make the rollout look late
+			{Delete: spec(""), NoFaults: true}, // a fault during this step must not make the rollout look late
 		},
 		"step2-crash-after-update-ConfigMap-copy", "Deployment/web (rollouts): got no rollout in this step",
 	},
@@ -84,7 +85,8 @@ const deployment = `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web
 
 var podSpec = corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "main", Image: "main"}}}
 
-// markPods rolls the Deployment out, unless its pods have that mark.
+// markPods sets an annotation in the Deployment's pod template, which causes a rollout if the value
+// is new.
 func (c *toy) markPods(mark string) error {
 	patch := fmt.Appendf(nil, `{"spec": {"template": {"metadata": {"annotations": {"mark": %q}}}}}`, mark)
 	_, err := c.kube.AppsV1().Deployments(c.namespace).Patch(c.ctx, "web", types.MergePatchType, patch, metav1.PatchOptions{})
@@ -152,7 +154,7 @@ func cleanUpInHandler(c *toy, isBuggy bool) reconcileFunc {
 		return c.withFinalizer(c.update)
 	}
 	handler := cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { _ = c.deleteCopy() }} // a handler cannot retry
-	_, _ = c.informers.Core().V1().ConfigMaps().Informer().AddEventHandler(handler)          // it has not started
+	_, _ = c.informers.Core().V1().ConfigMaps().Informer().AddEventHandler(handler)          // cannot fail before the informer starts
 	return func(*corev1.ConfigMap) error { return c.ensureSecret(named("copy")) }
 }
 
@@ -200,7 +202,7 @@ func oneJobAtATime(c *toy, isBuggy bool) reconcileFunc {
 
 func finalizeByCreateOrUpdate(c *toy, isBuggy bool) reconcileFunc {
 	return c.withFinalizer(func(spec *corev1.ConfigMap) error {
-		defer c.queue.AddAfter("spec", 500*time.Millisecond) // as if for the event of the deleted child
+		defer c.queue.AddAfter("spec", 500*time.Millisecond) // simulates the event for the deleted child
 		if isBuggy && c.cachedSpec() == nil {
 			_, err := c.configMaps.Create(c.ctx, &corev1.ConfigMap{ObjectMeta: named("spec")}, metav1.CreateOptions{})
 			return err
@@ -212,7 +214,7 @@ func finalizeByCreateOrUpdate(c *toy, isBuggy bool) reconcileFunc {
 func degradeAfterError(c *toy, isBuggy bool) reconcileFunc {
 	return func(spec *corev1.ConfigMap) error {
 		if err := c.ensureSecret(named("copy")); err != nil {
-			return c.annotate(spec, "degraded", "true") // its event causes the retry
+			return c.annotate(spec, "degraded", "true") // the update event triggers the retry
 		}
 		if isBuggy || spec.Annotations["degraded"] == "" {
 			return nil
@@ -222,12 +224,13 @@ func degradeAfterError(c *toy, isBuggy bool) reconcileFunc {
 	}
 }
 
-// stopPods keeps as many pods as the owner says, or none once that is stopped.
+// stopPods keeps as many pods as the owner specifies, and deletes all pods once the owner is marked
+// as stopped.
 func stopPods(c *toy, isBuggy bool) reconcileFunc {
 	pods := c.kube.CoreV1().Pods(c.namespace)
 	return func(spec *corev1.ConfigMap) error {
 		const most = 3
-		count, _ := strconv.Atoi(spec.Data["pods"]) // the steps have a number
+		count, _ := strconv.Atoi(spec.Data["pods"]) // the steps always set a number
 		for i := range most {
 			name, isStopped := fmt.Sprint("pod-", i), spec.Data["stopped"] != ""
 			var err error

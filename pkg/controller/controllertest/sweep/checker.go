@@ -7,15 +7,17 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// checker checks the state of a run after each step, and stores what it finds in a result.
+// checker verifies the state of the cluster after each step of a scenario, and stores the problems
+// that it finds in a result.
 type checker struct {
 	*run
 	result *result
 
-	beforeStep Objects // The objects after the previous step that was checked.
-	// beforeRestart is set from a restart at rest until the check of that step.
+	beforeStep Objects // the objects after the last step that was checked
+	// beforeRestart holds the state from just before an idle controller was restarted. It is reset
+	// to nil when the step is checked.
 	beforeRestart compare.State
-	// skipped is set once the user has taken a step before the previous step was complete.
+	// skipped is set once a step was executed before the previous step was complete.
 	skipped *compare.SkippedStep
 }
 
@@ -24,7 +26,8 @@ func newChecker(r *run, res *result) *checker {
 	return &checker{run: r, result: res}
 }
 
-// currentState returns the normalized state of the run's objects.
+// currentState returns the current fields of the tracked objects, normalized so that they can be
+// compared between runs.
 func (c *checker) currentState() compare.State {
 	snapshot := compare.Snapshot{
 		Objects: c.recorder.history().latest(), BeforeStep: c.beforeStep, WritesStatus: c.requests.snapshot().objectsWithStatusWrites(),
@@ -32,16 +35,18 @@ func (c *checker) currentState() compare.State {
 	return compare.NewState(snapshot, c.normalizer, c.ignore)
 }
 
-// comparison is the result of comparing one state with the baseline.
+// comparison holds the differences between the current objects and the baseline (the objects in the
+// runs without faults).
 type comparison struct {
 	findings              []compare.Finding
 	ignored, causedBySkip []compare.Field
-	// equalsBaseline is true if nothing differs but what is ignored. The state is then known to be
-	// the final one. Otherwise only a longer time without activity shows that the step is complete.
+	// equalsBaseline is true if all differences are in the ignore list. The state is then known to
+	// be final. Otherwise, only a longer idle period shows that the step is complete.
 	equalsBaseline bool
 }
 
-// compareWithBaseline compares a state with the baseline after a step, if the run has a baseline.
+// compareWithBaseline compares got with the state that the runs without faults had after the given
+// step. It returns the zero value if there is no baseline to compare with.
 func (c *checker) compareWithBaseline(step int, got compare.State) (diff comparison) {
 	if c.baseline == nil {
 		return comparison{}
@@ -58,8 +63,9 @@ func (c *checker) compareWithBaseline(step int, got compare.State) (diff compari
 	return diff
 }
 
-// checkStep waits until a step is complete, and records its outcome and any findings. The right
-// state has to last while the cluster is idle for at least the given time.
+// checkStep waits until the controller has finished handling the given step, and then records the
+// resulting state and any problems in c.result. The step is finished when the state is as expected
+// and the cluster has been idle for at least the duration idle.
 func (c *checker) checkStep(step int, idle time.Duration) error {
 	var state compare.State
 	var latest comparison
@@ -73,7 +79,8 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 		if len(latest.findings) > 0 || !latest.equalsBaseline && !c.activity.isIdleFor(c.scenario.Settle) {
 			return false, nil
 		}
-		if c.skipped == nil { // What a step wants may depend on the step that was skipped.
+		// Want and Gone are not checked after a skipped step, because they can depend on it.
+		if c.skipped == nil {
 			unmet, err = c.executor.unmetWants(step)
 		}
 		return len(unmet) == 0 && c.activity.isIdleFor(idle), err
@@ -83,7 +90,8 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 	}
 
 	if len(latest.findings) > 0 && !c.injector.is(injected) {
-		// Without a fault, a difference is only nondeterminism, but an unmet want is always a bug.
+		// Without a fault, a difference from the baseline only shows nondeterminism. But an unmet
+		// Want or Gone is always a bug, so check for that too.
 		if unmet, err = c.executor.unmetWants(step); err != nil {
 			return err
 		}
@@ -110,7 +118,8 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 	return nil
 }
 
-// checkInvariant returns a finding if the scenario's invariant was violated at any time.
+// checkInvariant calls Scenario.Invariant for every change in h, and returns a finding for the
+// first violation.
 func (c *checker) checkInvariant(h history) []compare.Finding {
 	if c.scenario.Invariant == nil {
 		return nil
@@ -122,7 +131,8 @@ func (c *checker) checkInvariant(h history) []compare.Finding {
 	return nil
 }
 
-// failure returns a finding that does not depend on the baseline.
+// failure returns a finding of kind compare.Failed, which is a bug regardless of what the runs
+// without faults did. subject names what failed, such as "the controller".
 func failure(subject, message, detail string) compare.Finding {
 	return compare.Finding{Kind: compare.Failed, Field: compare.Field{Object: subject}, Message: message, Detail: detail}
 }

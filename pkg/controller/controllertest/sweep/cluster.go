@@ -25,17 +25,18 @@ var (
 	secrets    = schema.GroupVersionResource{Version: "v1", Resource: "secrets"}
 )
 
-// objectKey identifies an object. A key without a name stands for a collection.
+// objectKey identifies an object. A key with an empty name identifies a collection.
 type objectKey struct {
 	resource        schema.GroupVersionResource
 	namespace, name string
 }
 
-// cluster is the sweep's own access to the API server, without faults.
+// cluster holds the clients that the test itself uses to access the API server. No faults are
+// injected into their requests.
 type cluster struct {
 	config    *rest.Config
 	client    dynamic.Interface
-	discovery discovery.CachedDiscoveryInterface // the mapper resets it
+	discovery discovery.CachedDiscoveryInterface // invalidated by mapper.Reset
 	mapper    *restmapper.DeferredDiscoveryRESTMapper
 }
 
@@ -57,11 +58,12 @@ func (c *cluster) clientFor(key objectKey) dynamic.ResourceInterface {
 	return c.client.Resource(key.resource).Namespace(key.namespace)
 }
 
-// keyOf returns the key of an object of a step.
+// keyOf returns the resource, namespace and name of o. If o is of a namespaced kind and specifies
+// no namespace, keyOf uses defaultNamespace.
 func (c *cluster) keyOf(o *unstructured.Unstructured, defaultNamespace string) (objectKey, error) {
 	kind := o.GroupVersionKind()
 	mapping, err := c.mapper.RESTMapping(kind.GroupKind(), kind.Version)
-	if meta.IsNoMatchError(err) { // the controller may have installed it
+	if meta.IsNoMatchError(err) { // The controller may have installed the CRD in the meantime.
 		c.mapper.Reset()
 		mapping, err = c.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	}
@@ -80,7 +82,7 @@ func (c *cluster) isNamespaced(resource schema.GroupVersionResource) bool {
 	kind, err := c.mapper.KindFor(resource)
 	if err != nil {
 		c.mapper.Reset()
-		kind, _ = c.mapper.KindFor(resource) // RESTMapping fails too
+		kind, _ = c.mapper.KindFor(resource) // on an error, RESTMapping below fails too
 	}
 	mapping, err := c.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	return err == nil && mapping.Scope.Name() == meta.RESTScopeNameNamespace
@@ -92,7 +94,7 @@ func (c *cluster) hasStatusSubresource(resource schema.GroupVersionResource) boo
 	return err == nil && slices.ContainsFunc(list.APIResources, isStatus)
 }
 
-// get returns an object, or nil if it does not exist.
+// get returns the object with the given key, or nil if it does not exist.
 func (c *cluster) get(ctx context.Context, key objectKey) (*unstructured.Unstructured, error) {
 	o, err := c.clientFor(key).Get(ctx, key.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -107,7 +109,7 @@ func (c *cluster) createNamespace(ctx context.Context, name string) (*unstructur
 	return c.client.Resource(namespaces).Create(ctx, o, metav1.CreateOptions{})
 }
 
-// list returns the objects of a key's resource and namespace.
+// list returns all objects of key.resource in key.namespace. It ignores key.name.
 func (c *cluster) list(ctx context.Context, key objectKey) (objects Objects, _ error) {
 	list, err := c.clientFor(key).List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -119,7 +121,8 @@ func (c *cluster) list(ctx context.Context, key objectKey) (objects Objects, _ e
 	return objects, nil
 }
 
-// currentRevision returns the revision of etcd. Every later write gets a higher resourceVersion.
+// currentRevision returns the current revision of etcd. Every later write gets a higher
+// resourceVersion.
 func (c *cluster) currentRevision(ctx context.Context) (int64, error) {
 	list, err := c.client.Resource(namespaces).List(ctx, metav1.ListOptions{Limit: 1})
 	if err != nil {
@@ -128,13 +131,15 @@ func (c *cluster) currentRevision(ctx context.Context) (int64, error) {
 	return strconv.ParseInt(list.GetResourceVersion(), 10, 64)
 }
 
-// preferredVersion returns a resource in the version that the API server prefers now.
+// preferredVersion returns the given resource with the API version that the server currently
+// prefers.
 func (c *cluster) preferredVersion(resource schema.GroupVersionResource) (schema.GroupVersionResource, error) {
 	c.mapper.Reset()
 	return c.mapper.ResourceFor(resource.GroupResource().WithVersion(""))
 }
 
-// remove deletes an object at once, whatever finalizers it has.
+// remove deletes an object immediately and removes its finalizers. It returns nil if the object
+// does not exist.
 func (c *cluster) remove(ctx context.Context, key objectKey) error {
 	client := c.clientFor(key)
 	options := metav1.DeleteOptions{GracePeriodSeconds: new(int64(0)), PropagationPolicy: new(metav1.DeletePropagationBackground)}
@@ -142,7 +147,9 @@ func (c *cluster) remove(ctx context.Context, key objectKey) error {
 	if err == nil {
 		_, err = client.Patch(ctx, key.name, types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
 	}
-	if err == nil && key.resource == namespaces { // the namespace controller would take 5 seconds, if there is one
+	// Finalize a namespace here. The namespace controller would take 5 seconds, and some control
+	// planes do not run it.
+	if err == nil && key.resource == namespaces {
 		err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 			namespace, err := client.Get(ctx, key.name, metav1.GetOptions{})
 			if err != nil {

@@ -1,10 +1,15 @@
-// Package sweep tests a controller with a fault at every request that matters. It plays a scenario
-// on a real control plane, first without faults and then once for each fault, and compares the
-// results:
+// Package sweep tests how a controller handles crashes, failed requests and stale caches.
+//
+// A test describes a [Scenario], which consists of a controller and a list of steps that create,
+// change and delete objects. The sweep executes the scenario many times on a real control plane.
+// Each execution is called a run. The first runs have no faults, and their results are the
+// baseline. Each later run injects one fault, such as a crash after a specific write. If such a run
+// ends differently from the baseline, the difference is reported as a finding:
 //
 //	func TestSweep(t *testing.T) {
 //		sweep.Test(t, sweep.Scenario{
-//			Controller: run, // a func(context.Context, *rest.Config) error, or sweep.Program{...}.Run
+//			// run is a func(context.Context, *rest.Config) error, or sweep.Program{...}.Run.
+//			Controller: run,
 //			CRDs:       []string{"config/crd"},
 //			Steps: []sweep.Step{
 //				{Apply: `{apiVersion: example.com/v1, kind: Foo, metadata: {name: a}, spec: {size: 1}}`},
@@ -14,33 +19,40 @@
 //		})
 //	}
 //
-// With [Scenario.Upgrade], it also tests that the controller can take over from its previous version
-// without restarting any workload.
+// If [Scenario.Upgrade] is set, the sweep also tests that the controller can be upgraded from its
+// previous version without restarting any workload.
 //
-// The sweep sees only the controller's requests, so the controller's library and language do not
-// matter. Whatever else the controller calls, such as a cloud's API, it really calls, in every run.
-// docs/sweep.md is the guide. It lists the faults, what counts as a finding, and what a sweep cannot
-// find. The method follows Sieve (Sun et al., OSDI 2022).
+// The sweep only observes the controller's requests to the API server, so the controller can use
+// any library or language. The guide in docs/sweep.md lists the faults and explains what counts as
+// a finding. The method is based on Sieve (Sun et al., OSDI 2022).
 //
 // # Files
 //
-// The user's side:
+// These files contain the API and the sweep as a whole:
 //
-//	scenario.go, step.go, program.go   what a test supplies
-//	sweep.go                           plays the baseline runs, and then a run for each fault
-//	baseline.go, fault.go              find the requests that those runs share, and list the faults
-//	result.go, report.go, redact.go    print the results, without the data of Secrets
+//	scenario.go, step.go, program.go   define the input of a test
+//	sweep.go                           executes the baseline runs, then one run for each fault
+//	baseline.go, fault.go              derive the list of faults from the baseline's requests
+//	result.go, report.go, redact.go    format the results and redact Secret data
 //
-// One run:
+// These files implement a single run:
 //
-//	run.go                    sets up its namespace, and starts and stops the controller (instance.go)
-//	runsteps.go, upgrade.go       go through the steps, with a fault or with an upgrade
-//	executor.go                   takes a step, and checks what the step wants
-//	observer.go, request.go   see the controller's requests, and record them in requestlog.go and trace.go
-//	injector.go               injects the fault into those requests
-//	recorder.go               keeps every version of the objects
+//	run.go, instance.go       create the namespace, and start and stop the controller
+//	runsteps.go, upgrade.go   go through the steps, with a fault or with an upgrade
+//	executor.go               executes one step, and checks its Want and Gone
+//	observer.go, request.go   intercept the controller's requests
+//	requestlog.go, trace.go   record these requests
+//	injector.go               injects the fault into these requests
+//	recorder.go               stores every version of the objects
 //	activity.go               waits until the cluster is idle
 //	checker.go                checks the state after each step
 //
-// The package internal/compare normalizes, compares and groups, and does no I/O.
+// The package internal/compare normalizes and compares the objects, and groups the findings. It
+// does no I/O.
+//
+// # Limits
+//
+// The sweep replaces only the Kubernetes cluster. If the controller calls other services, such as a
+// cloud API, it really calls them in every run. docs/sweep.md lists the kinds of bugs that a sweep
+// cannot find.
 package sweep

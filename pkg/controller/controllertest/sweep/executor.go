@@ -14,16 +14,19 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// errBlocked means that the controller or the cluster has to do something before a step can be taken.
+// errBlocked indicates that a step cannot be executed yet, for example because the controller has
+// not created the object that the step patches.
 var errBlocked = errors.New("the step cannot be taken")
 
-// stepExecutor takes the steps of a run, as a user of the controller would. Its requests get no faults.
+// stepExecutor executes the steps of a scenario by applying, patching and deleting objects. No
+// faults are injected into its requests.
 type stepExecutor struct {
 	*environment
 	steps []parsedStep
 }
 
-// executeStep takes a step as soon as that is possible. It returns errBlocked if it never is.
+// executeStep executes step n, and retries while the step is blocked, for example by a missing
+// object. It returns errBlocked if the step is still blocked after the timeout.
 func (e *stepExecutor) executeStep(n int) error {
 	var blocked error
 	isExecuted, err := e.activity.waitFor(e.ctx, func() (bool, error) {
@@ -38,7 +41,8 @@ func (e *stepExecutor) executeStep(n int) error {
 	return err
 }
 
-// tryStep takes a step if that is possible now. If it returns errBlocked, it has changed nothing.
+// tryStep makes one attempt to execute step n. If the step is not possible yet, tryStep changes
+// nothing and returns errBlocked.
 func (e *stepExecutor) tryStep(n int) error {
 	step := e.steps[n]
 	var objects Objects
@@ -68,8 +72,10 @@ func (e *stepExecutor) tryStep(n int) error {
 	return nil
 }
 
-// resolve returns the objects to write for one object of a step. That is the object itself, unless
-// it is a pattern for a deletion. resolve returns errBlocked if the write is not possible now.
+// resolve returns the objects that a step must write for its entry o. Usually the result is just o.
+// If o has no name, it is a pattern from Step.Delete, and resolve returns all matching objects.
+// resolve returns errBlocked if the write is not possible yet, for example because the object does
+// not exist.
 func (e *stepExecutor) resolve(verb string, o *unstructured.Unstructured) (Objects, error) {
 	name := e.normalizer.NameOf(o)
 	key, err := e.scope.cluster.keyOf(o, e.scope.namespace)
@@ -102,7 +108,8 @@ func (e *stepExecutor) resolve(verb string, o *unstructured.Unstructured) (Objec
 	return Objects{o}, nil
 }
 
-// write applies, patches or deletes one object, and adds it to the objects of the run.
+// write applies, patches or deletes the object o, depending on the step. It also tells the recorder
+// to track the object.
 func (e *stepExecutor) write(step parsedStep, o *unstructured.Unstructured) error {
 	key, err := e.scope.cluster.keyOf(o, e.scope.namespace)
 	if err != nil {
@@ -124,16 +131,18 @@ func (e *stepExecutor) write(step parsedStep, o *unstructured.Unstructured) erro
 		_, err = client.Apply(e.ctx, key.name, o, metav1.ApplyOptions{FieldManager: fieldManager, Force: true})
 	case "delete":
 		err = client.Delete(e.ctx, key.name, metav1.DeleteOptions{PropagationPolicy: &step.propagation})
-		if apierrors.IsNotFound(err) { // It has been deleted together with another object of the step.
+		// The object was deleted together with another object of this step.
+		if apierrors.IsNotFound(err) {
 			return nil
 		}
 	case "patch":
-		patch, _ := o.MarshalJSON() // It was decoded from JSON.
+		patch, _ := o.MarshalJSON() // cannot fail: o was decoded from JSON
 		options := metav1.PatchOptions{FieldManager: fieldManager, FieldValidation: metav1.FieldValidationStrict}
 		_, err = client.Patch(e.ctx, key.name, types.MergePatchType, patch, options)
 		if err == nil && o.Object["status"] != nil {
 			_, err = client.Patch(e.ctx, key.name, types.MergePatchType, patch, options, "status")
-			if apierrors.IsNotFound(err) { // The kind has no such subresource, so the first patch has set the status.
+			// Without a status subresource, the first patch already set the status.
+			if apierrors.IsNotFound(err) {
 				return nil
 			}
 		}
@@ -141,7 +150,8 @@ func (e *stepExecutor) write(step parsedStep, o *unstructured.Unstructured) erro
 	return err
 }
 
-// unmetWants returns a finding for each object in a step's Want and Gone that is not as the step says.
+// unmetWants checks the Want and Gone fields of step n against the cluster. It returns a finding
+// for each expectation that is not met.
 func (e *stepExecutor) unmetWants(n int) (unmet []compare.Finding, _ error) {
 	step := e.steps[n]
 	for i, pattern := range slices.Concat(step.want, step.gone) {
@@ -169,7 +179,8 @@ func (e *stepExecutor) unmetWants(n int) (unmet []compare.Finding, _ error) {
 	return unmet, nil
 }
 
-// findMismatch returns nil if an object matches a pattern, and otherwise why the last candidate does not.
+// findMismatch returns nil if at least one of the objects matches pattern. Otherwise, it describes
+// how the last object with a matching name differs, or reports that there is no such object.
 func findMismatch(pattern *unstructured.Unstructured, objects Objects) *mismatch {
 	m := &mismatch{problem: "there is none"}
 	for _, o := range objects {

@@ -2,6 +2,6 @@ package sweep
 
 import "context"
 
-// Expand replaces $NAMESPACE and the variables for ports with their values in a run, given the
-// context of the run's Controller or Actor. It lets a test's controller do what a Program does.
+// Expand replaces $NAMESPACE and the port variables in text, so that an in-process test controller
+// can use them like a Program. ctx must be the context that was passed to the Controller or Actor.
 func Expand(ctx context.Context, text string) string { return runOf(ctx).expand(text) }

@@ -9,50 +9,54 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// fault describes what goes wrong in a run. The zero value is no fault.
+// fault describes a failure to inject while a scenario runs, such as a controller crash or a failed
+// request. The zero value means no fault.
 type fault struct {
-	name  string
-	step  int
+	name  string // also the name of the run
+	step  int    // index of the step in which the fault starts
 	start faultStart
-	write writeID // The write for afterWrite and insteadOfWrite.
-	read  readID  // The read for insteadOfRead.
+	write writeID // the affected write, if start is afterWrite or insteadOfWrite
+	read  readID  // the affected read, if start is insteadOfRead
 
-	crashes        bool   // The controller is down while the fault lasts.
-	losesResponse  bool   // The write is stored, but the controller gets a timeout.
-	delayedWatches string // The resource whose watches deliver nothing while the fault lasts.
+	// crashes is true if the controller is down while the fault lasts.
+	crashes bool
+	// losesResponse is true if the write is stored, but the controller gets a timeout.
+	losesResponse bool
+	// delayedWatches names the resource whose watches deliver no events while the fault lasts.
+	delayedWatches string
 	end            faultEnd
 }
 
-// These values of fault.delayedWatches are not the name of a resource.
+// These special values of fault.delayedWatches are not resource names.
 const (
 	allResources    = "all"
-	writtenResource = "written" // listFaults replaces this with the resource of the write.
+	writtenResource = "written" // listFaults replaces this with the resource of the write
 )
 
-// faultStart says when a fault is injected.
+// faultStart specifies when a fault is injected.
 type faultStart int
 
 const (
 	never          faultStart = iota
-	beforeStep                // Before the user takes the step.
-	afterStep                 // When the controller is at rest after the step.
-	afterWrite                // When the API server has stored the write.
-	insteadOfWrite            // The write gets a 500, and is not stored.
-	insteadOfRead             // The read gets a 500.
-	atUpgrade                 // Another version takes over after the step.
+	beforeStep                // Before the step is executed.
+	afterStep                 // After the step, once the controller is idle.
+	afterWrite                // After the API server stores the write.
+	insteadOfWrite            // The write fails with status 500 and is not stored.
+	insteadOfRead             // The read fails with status 500.
+	atUpgrade                 // The controller is upgraded after the step.
 )
 
-// faultEnd says when a fault ends.
+// faultEnd specifies when an injected fault ends.
 type faultEnd int
 
 const (
 	atOnce      faultEnd = iota
-	nextRequest          // During the controller's next request, or at rest if it sends none.
+	nextRequest          // During the controller's next request, or else when it is idle.
 	whenIdle             // When the cluster is idle.
-	nextStep             // When the user has also taken the next step, and the cluster is idle again.
+	nextStep             // After the next step, once the cluster is idle again.
 )
 
-// writeFaults lists the faults that are tried for each write.
+// writeFaults lists the faults to test for each write request that the controller sends.
 var writeFaults = []fault{
 	{name: "crash-after", start: afterWrite, crashes: true},
 	{name: "lost-after", start: afterWrite, losesResponse: true},
@@ -64,14 +68,15 @@ var writeFaults = []fault{
 	{name: "late-all-after", start: afterWrite, delayedWatches: allResources, end: nextStep},
 }
 
-// skipFault returns the fault that makes the controller skip a step entirely, because it is down
-// during that step and the next.
+// skipFault returns a fault that keeps the controller down during the given step and the next step.
+// The controller therefore never sees the state between these two steps.
 func skipFault(step int) fault {
 	name := fmt.Sprintf("step%d-down-for-two-steps", step+1)
 	return fault{name: name, step: step, start: beforeStep, crashes: true, end: nextStep}
 }
 
-// listFaults returns one fault for each run, given the requests that all baseline runs have sent.
+// listFaults returns all faults to test for the given steps. Each fault is tested in a separate
+// run. common holds the requests that the controller sent in every run without faults.
 func listFaults(steps []Step, common commonRequests) (faults []fault) {
 	for n, step := range steps {
 		if step.NoFaults {
@@ -81,7 +86,7 @@ func listFaults(steps []Step, common commonRequests) (faults []fault) {
 		add := func(f fault) {
 			f.step, f.name = n, fmt.Sprintf("step%d-%s", n+1, toName(f.name))
 			for slices.ContainsFunc(faults, func(other fault) bool { return other.name == f.name }) {
-				f.name += "-other" // The names of two objects differ only in their punctuation.
+				f.name += "-other" // two object names differ only in punctuation
 			}
 			faults = append(faults, f)
 		}
@@ -110,10 +115,13 @@ func listFaults(steps []Step, common commonRequests) (faults []fault) {
 	return faults
 }
 
-// faultsOfWrite returns the writeFaults that make sense for one write.
+// faultsOfWrite returns the entries of writeFaults that apply to the write w, with their names and
+// targets filled in. isWatched is true if the controller watches the written resource. isInLastStep
+// is true if w occurs in the last step of the scenario.
 func faultsOfWrite(w writeID, isWatched, isInLastStep bool) (faults []fault) {
 	for _, f := range writeFaults {
-		needsNextStep := f.end == nextStep && !f.losesResponse // It would repeat another fault otherwise.
+		// In the last step, such a fault would only duplicate another fault.
+		needsNextStep := f.end == nextStep && !f.losesResponse
 		if f.delayedWatches == writtenResource && !isWatched || needsNextStep && isInLastStep {
 			continue
 		}
@@ -131,10 +139,11 @@ func faultsOfWrite(w writeID, isWatched, isInLastStep bool) (faults []fault) {
 
 var punctuation = regexp.MustCompile(`[^A-Za-z0-9]+`)
 
-// toName turns a text into a name that needs no quoting in a shell or in go test's -run.
+// toName replaces punctuation and spaces in text with dashes. The result needs no quoting in a
+// shell or in the -run flag of go test.
 func toName(text string) string { return strings.Trim(punctuation.ReplaceAllString(text, "-"), "-") }
 
-// describe says what happens when the fault is injected.
+// describe returns a description of the fault for the report, such as "the controller goes down".
 func (f fault) describe() string {
 	var parts []string
 	switch {
@@ -161,7 +170,8 @@ func (f fault) describe() string {
 	return strings.Join(parts, ", and ")
 }
 
-// complexity returns a number that is lower for a fault whose trace is easier to follow.
+// complexity ranks faults by how hard their effects are to understand. A lower number means a
+// simpler fault. The report prefers simple faults as examples.
 func (f fault) complexity() int {
 	if f.delayedWatches != "" {
 		return 2*int(f.end) + 1

@@ -7,9 +7,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
-// injector injects the fault of one run, at most once. The observer asks it about each request of
-// the controller, and runsteps.go starts and ends the faults that do not depend on a request. It is safe
-// for concurrent use.
+// injector injects a single fault into the controller, at most once. If the fault targets a
+// specific request, the injector waits for that request. Other faults start when inject is called.
+// An injector is safe for concurrent use.
 type injector struct {
 	fault    fault
 	trace    *trace
@@ -17,15 +17,15 @@ type injector struct {
 
 	mu            sync.Mutex
 	state         injectorState
-	resumeWatches func() // This is set while the fault holds watches back.
+	resumeWatches func() // non-nil while the fault delays watch events
 }
 
 type injectorState int
 
 const (
 	waiting  injectorState = iota // The fault has not been injected yet.
-	injected                      // The fault has been injected, and may have ended.
-	canceled                      // The step has ended without the request that the fault waited for.
+	injected                      // The fault was injected, and may be over by now.
+	canceled                      // The step ended without the request that the fault targets.
 )
 
 func (j *injector) is(state injectorState) bool {
@@ -34,8 +34,8 @@ func (j *injector) is(state injectorState) bool {
 	return j.state == state
 }
 
-// inject injects the fault into an instance, and reports whether it has. It does nothing if the
-// fault has been injected or canceled before.
+// inject injects the fault into the controller instance i and returns true. If the fault was
+// already injected or canceled, inject does nothing and returns false.
 func (j *injector) inject(i *instance) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -53,7 +53,8 @@ func (j *injector) inject(i *instance) bool {
 	return true
 }
 
-// cancel prevents the fault from being injected, unless that has happened already.
+// cancel prevents the fault from being injected. It has no effect if the fault was already
+// injected.
 func (j *injector) cancel() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -62,8 +63,9 @@ func (j *injector) cancel() {
 	}
 }
 
-// catchUp lets late watches deliver their events, and reports whether there were any such watches.
-// when completes the line in the trace.
+// catchUp resumes the watches that the fault paused, so that they deliver their pending events. It
+// reports whether any watches were paused. when is appended to the message in the trace, for
+// example " during its next request".
 func (j *injector) catchUp(when string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -77,29 +79,34 @@ func (j *injector) catchUp(when string) bool {
 	return true
 }
 
-// beforeRequest is called before each read and each write. It ends a fault that lasts until the
-// controller's next request.
+// beforeRequest must be called before each read and write of the controller. If the fault lasts
+// only until the next request, beforeRequest resumes the paused watches and briefly delays the
+// request.
 func (j *injector) beforeRequest(i *instance) {
 	if j.fault.end == nextRequest && j.catchUp(" during its next request") {
-		// The events need time to reach the cache. After a crash, the request fails anyway.
+		// Give the events time to reach the cache. The error can be ignored, because the request
+		// fails anyway after a crash.
 		_ = sleep(i.ctx, 2*briefIdle)
 	}
 }
 
-// failsRead reports whether a read has to fail.
+// failsRead reports whether the fault requires the given read request to fail. If so, it also marks
+// the fault as injected.
 func (j *injector) failsRead(i *instance, id readID) bool {
 	return j.fault.start == insteadOfRead && id == j.fault.read && j.inject(i)
 }
 
-// pendingWrite is a write request of the controller that has not been sent to the API server yet.
+// pendingWrite is a write request from the controller that has not been sent to the API server yet.
 type pendingWrite interface {
-	// predict returns the ID that the write would get, or the zero value if it would change nothing.
+	// predict returns the ID that the write would get, without performing the write. It returns the
+	// zero ID if the write would change nothing.
 	predict() (writeID, error)
-	// send sends the write. The ID is the zero value if the write has changed nothing.
+	// send sends the write to the API server. It returns the zero ID if the write changed nothing.
 	send() (*http.Response, writeID, error)
 }
 
-// interceptWrite sends a write, and injects the fault if the fault waits for that write.
+// interceptWrite handles a write request from the controller and returns the response. If the fault
+// targets this write, interceptWrite injects the fault. Otherwise, it only forwards the write.
 func (j *injector) interceptWrite(i *instance, t target, w pendingWrite) (*http.Response, error) {
 	f := j.fault
 	if f.write.resource != t.resourceName() || !j.is(waiting) {
@@ -117,8 +124,8 @@ func (j *injector) interceptWrite(i *instance, t target, w pendingWrite) (*http.
 		}
 	}
 	if f.delayedWatches != "" {
-		// The event of a write can overtake its response. So the watches have to be held before
-		// the response shows whether this is the write that the fault waits for.
+		// The watch event for a write can arrive before the response. So the watches must be paused
+		// now, although only the response shows whether the fault targets this write.
 		defer holdWatches(i.proxy, f.delayedWatches)()
 	}
 	response, id, err := w.send()
@@ -128,8 +135,9 @@ func (j *injector) interceptWrite(i *instance, t target, w pendingWrite) (*http.
 	return response, err
 }
 
-// holdWatches holds back the events of a resource, or of allResources, until resume is called.
-// Leader election goes on.
+// holdWatches pauses the watches of the given resource until resume is called. If resource is
+// allResources, it pauses all watches. Watches of Leases are never paused, so that leader election
+// keeps working.
 func holdWatches(proxy *faultproxy.Proxy, resource string) (resume func()) {
 	return proxy.Add(faultproxy.Rule{Freeze: true, Match: func(r *http.Request) bool {
 		t, _ := targetOf(r)

@@ -13,8 +13,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
-// instance is a Controller from its start to its crash. It has a proxy of its own, so no goroutine
-// that it leaves behind can reach the API server afterwards.
+// instance is a running Controller, from its start until its simulated crash. Each instance reaches
+// the API server through its own proxy. The proxy is closed after the crash, so that leaked
+// goroutines cannot send more requests.
 type instance struct {
 	ctx   context.Context
 	crash context.CancelFunc
@@ -22,11 +23,13 @@ type instance struct {
 	done  chan struct{}
 }
 
-// interceptor responds to a request of an instance. It may change the request and pass it on to next.
+// interceptor handles an HTTP request from the controller instance i. It can respond to the request
+// itself, or modify the request and pass it to next.
 type interceptor func(i *instance, r *http.Request, next http.RoundTripper) (*http.Response, error)
 
-// startInstance runs a controller in the background. Whenever the controller returns by itself,
-// startInstance calls onExit and starts the controller again.
+// startInstance runs the controller in a new goroutine and passes all of its requests through
+// intercept. If the controller returns without being stopped, onExit is called, and the controller
+// is restarted after a second.
 func startInstance(ctx context.Context, server *rest.Config, controller Controller, intercept interceptor,
 	onExit func(error)) (*instance, error) {
 	i := &instance{done: make(chan struct{})}
@@ -35,7 +38,8 @@ func startInstance(ctx context.Context, server *rest.Config, controller Controll
 	server.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return roundtrip.Func(func(r *http.Request) (*http.Response, error) {
 			r = r.Clone(r.Context())
-			r.Header.Set("Authorization", "Bearer "+server.BearerToken) // instead of the token in a Program's kubeconfig
+			// Replace the placeholder token from the kubeconfig of a Program.
+			r.Header.Set("Authorization", "Bearer "+server.BearerToken)
 			return intercept(i, r, next)
 		})
 	})
@@ -51,16 +55,18 @@ func startInstance(ctx context.Context, server *rest.Config, controller Controll
 			config.QPS = -1 // no limit
 			if err := call(i.ctx, controller, config); i.ctx.Err() == nil {
 				onExit(err)
-				_ = sleep(i.ctx, time.Second) // the loop looks at i.ctx
+				_ = sleep(i.ctx, time.Second) // the loop condition handles cancellation
 			}
 		}
 	}()
 	return i, nil
 }
 
-// call calls a controller, and returns a panic as an error.
+// call runs the controller and returns its error. If the controller panics, call recovers and
+// returns the panic as an error.
 func call(ctx context.Context, controller Controller, config *rest.Config) (err error) {
-	ctx, cancel := context.WithCancel(ctx) // ends what the controller leaves running when it returns
+	// Stop any goroutines that the controller leaves running when it returns.
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer func() {
 		if value := recover(); value != nil {
@@ -70,7 +76,8 @@ func call(ctx context.Context, controller Controller, config *rest.Config) (err 
 	return controller(ctx, config)
 }
 
-// stop crashes the instance and waits until its Controller has returned. It may be called again.
+// stop simulates a crash and waits until the Controller function returns. It returns an error if
+// that takes longer than a minute. It is safe to call stop more than once.
 func (i *instance) stop() error {
 	i.crash()
 	i.proxy.Close()
@@ -82,7 +89,8 @@ func (i *instance) stop() error {
 	}
 }
 
-// sleep waits for a duration. If ctx ends first, it returns the cause.
+// sleep waits for the duration d. If ctx is canceled first, sleep returns the cause of the
+// cancellation.
 func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

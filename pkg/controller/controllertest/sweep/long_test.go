@@ -20,16 +20,17 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
 )
 
-// One pair at a time, because each plays many runs at once.
+// The bugs are tested one at a time, because each sweep already executes many runs in parallel.
 func TestAllBugsAndTwins(t *testing.T) {
 	for name, b := range bugs {
-		if name != "generate-name" { // TestBugAndTwin has it
+		if name != "generate-name" { // covered by TestBugAndTwin
 			t.Run(name, func(t *testing.T) { testPair(t, b) })
 		}
 	}
 }
 
-// A controller that is down rightly skips a version. Then it has fewer revisions, and others.
+// A controller that is down can legitimately skip a version. It then has fewer revisions, and they
+// differ from the baseline.
 func TestSkippedStepIsNoFinding(t *testing.T) {
 	keepsRevisions := newToy(func(c *toy) reconcileFunc {
 		return func(spec *corev1.ConfigMap) error {

@@ -99,10 +99,10 @@ spec:
   selector: {}
 `
 
-// mutation replaces a text in children.
+// mutation replaces the text from with the text to in the children manifest.
 type mutation struct {
 	from, to string
-	field    string // The beginning of the field that differs then.
+	field    string // A prefix of the field that the mutation changes.
 	isRandom bool   // The field varies between the baseline runs, so it has to be listed as not compared.
 }
 
@@ -200,7 +200,7 @@ func (m mutation) render(namespace, random string) (objects []*unstructured.Unst
 	return objects, nil
 }
 
-// TestMutantsOnAControlPlane plays the same mutants in real sweeps.
+// TestMutantsOnAControlPlane tests the same mutations in real sweeps.
 func TestEachMutationIsFoundOrListed(t *testing.T) {
 	stateOf := func(m mutation) compare.State {
 		namespace := "sweep-" + strings.ToLower(rand.Text()[:7])

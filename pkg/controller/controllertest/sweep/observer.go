@@ -15,21 +15,24 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// observer handles the requests of a run's controller. It keeps them within the run's scope, records
-// them, and gives the injector the chance to disturb them.
+// observer intercepts the API requests of the controller under test. It restricts the requests to
+// the run's namespace, records them, and passes them to the fault injector.
 type observer struct {
 	*environment
 	injector *injector
 
-	// writeMu lets one write pass at a time, so that a crash has a definite place among the writes.
+	// writeMu serializes the controller's writes, so that each write is clearly before or after a
+	// crash.
 	writeMu sync.Mutex
 
-	// leaseMu is held while a Lease is created, which must not wait for other writes. It guards leases.
+	// leaseMu guards leases, and is held while a Lease is created. It is separate from writeMu,
+	// because leader election must not wait for other writes.
 	leaseMu sync.Mutex
-	leases  []objectKey // The Leases that the running instance has created.
+	leases  []objectKey // the Leases that the controller created since its last start
 }
 
-// intercept is the interceptor for the controller.
+// intercept handles one HTTP request from the controller. It records reads and writes, and can
+// inject a fault into them. Other requests, such as Events and dry runs, are only forwarded.
 func (o *observer) intercept(i *instance, r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	t, isResource := targetOf(r)
 	switch {
@@ -65,7 +68,7 @@ func (o *observer) forwardRead(i *instance, r *http.Request, t target, next http
 	return response, nil
 }
 
-// recordRead adds a GET or a LIST to the request log, and returns its ID.
+// recordRead adds a GET or LIST request to the request log and returns its ID.
 func (o *observer) recordRead(r *http.Request, t target) readID {
 	description := o.normalizer.Name(t.resourceName(), t.namespace, t.name)
 	if t.name != "" {
@@ -76,8 +79,9 @@ func (o *observer) recordRead(r *http.Request, t target) readID {
 	return o.requests.addRead("list", strings.TrimSpace(strings.TrimSuffix(description, "/*")+" "+selectors))
 }
 
-// checkWrite returns an error if a write must not reach the API server, because the instance has crashed
-// or the write is outside the run's scope. The second case ends the run.
+// checkWrite returns an error if a write must not reach the API server. This is the case if the
+// controller instance i has crashed, or if the target is outside the run's scope. A write outside
+// the scope also fails the whole run.
 func (o *observer) checkWrite(i *instance, r *http.Request, t target) error {
 	if err := o.scope.checkWrite(t.objectKey); err != nil {
 		o.fail(fmt.Errorf("the controller sends %s %s: %w", r.Method, r.URL.Path, err))
@@ -85,7 +89,8 @@ func (o *observer) checkWrite(i *instance, r *http.Request, t target) error {
 	return i.ctx.Err()
 }
 
-// forwardLease passes on a request for leader election. It is not activity, and gets no fault.
+// forwardLease forwards a request for a leader election Lease, and remembers the Leases that the
+// controller creates. These requests never get faults and do not reset the idle time.
 func (o *observer) forwardLease(i *instance, r *http.Request, t target, next http.RoundTripper) (*http.Response, error) {
 	if r.Method == http.MethodGet || r.Method == http.MethodPut {
 		return o.scope.forward(r, next)
@@ -102,8 +107,9 @@ func (o *observer) forwardLease(i *instance, r *http.Request, t target, next htt
 	return response, err
 }
 
-// cleanUpInstance waits for the last write of an instance that has ended. It deletes the Leases that
-// the instance has created, so that the next leader does not have to wait for them to expire.
+// cleanUpInstance cleans up after the controller has stopped. It waits for any write that is still
+// in flight. It then deletes the Leases that the controller created, so that the restarted
+// controller does not have to wait for them to expire.
 func (o *observer) cleanUpInstance(ctx context.Context) error {
 	o.writeMu.Lock()
 	defer o.writeMu.Unlock()
@@ -130,32 +136,34 @@ func (o *observer) forwardWrite(i *instance, r *http.Request, t target, next htt
 		o.fail(err)
 		return nil, err
 	}
-	// The request gets the run's context, so that a crash does not leave open whether it is stored.
+	// Use the run's context, so that a crash does not cancel the request. Otherwise, it would be
+	// unknown whether the write was stored.
 	return o.injector.interceptWrite(i, t, &writeRequest{o.environment, r.WithContext(o.ctx), t, next, before})
 }
 
-// prepareWrite makes sure that the recorder sees a write. It returns the object that the write
-// addresses, or nil if that does not exist yet.
+// prepareWrite makes the recorder watch the resource of an upcoming write. It returns the current
+// version of the target object, or nil if the object does not exist or the target is a collection.
 func (o *observer) prepareWrite(t target) (*unstructured.Unstructured, error) {
 	switch err := o.recorder.watch(t.resource); {
 	case apierrors.IsNotFound(err) || apierrors.IsMethodNotSupported(err):
-		return nil, nil // The controller has to get that response from the API server itself.
+		return nil, nil // Forward the write, so that the API server returns the error.
 	case err != nil || t.name == "":
 		return nil, err
 	}
 	return o.scope.cluster.get(o.ctx, t.objectKey)
 }
 
-// writeRequest is a write of the controller on its way to the API server.
+// writeRequest is an intercepted write request from the controller. It implements pendingWrite.
 type writeRequest struct {
 	*environment
 	request *http.Request
 	target  target
 	next    http.RoundTripper
-	before  *unstructured.Unstructured // The stored object, or nil.
+	before  *unstructured.Unstructured // the object before the write, or nil
 }
 
-// send sends the write. If the write has changed something, send records it and returns its ID.
+// send sends the write to the API server. If the write changed something, send records the write
+// and returns its ID. Otherwise, it returns the zero ID.
 func (r *writeRequest) send() (*http.Response, writeID, error) {
 	response, after, err := roundTripJSON(r.request, r.next)
 	switch {
@@ -183,16 +191,19 @@ func (r *writeRequest) send() (*http.Response, writeID, error) {
 	return response, w.writeID, nil
 }
 
-// predict returns the ID that send would return, without storing anything.
+// predict returns the ID that send would return, without changing anything in the cluster. It uses
+// a dry run where possible.
 func (r *writeRequest) predict() (writeID, error) {
 	t := r.target
 	switch {
 	case r.request.Method == http.MethodDelete && t.name == "":
 		return r.requests.nextID(r.collectionID()), nil
-	case r.request.Method == http.MethodDelete: // The API server ignores dryRun in the URL of a DELETE with a body.
+	case r.request.Method == http.MethodDelete:
+		// The API server ignores the dryRun query parameter if a DELETE has a body.
 		w, _ := r.classify(nil)
 		return w.writeID, nil
-	case r.respondsWithAnotherKind() && r.before != nil: // A dry run would not show the change.
+	case r.respondsWithAnotherKind() && r.before != nil:
+		// The response to a dry run would not show the change.
 		id := writeID{verb: "update", resource: t.resourceName(), object: r.normalizer.NameOf(r.before), subresource: t.subresource}
 		return r.requests.nextID(id), nil
 	}
@@ -208,8 +219,8 @@ func (r *writeRequest) predict() (writeID, error) {
 	return w.writeID, nil
 }
 
-// respondsWithAnotherKind reports whether the write goes to a subresource such as scale, whose
-// response is not the object that has changed.
+// respondsWithAnotherKind reports whether the response to this write contains a different kind than
+// the changed object. For example, a write to the scale subresource returns a Scale.
 func (r *writeRequest) respondsWithAnotherKind() bool {
 	return !slices.Contains([]string{"", "status", "eviction"}, r.target.subresource)
 }
@@ -219,8 +230,9 @@ func (r *writeRequest) collectionID() writeID {
 	return writeID{verb: "delete", resource: resource, object: "a collection of " + resource}
 }
 
-// classify describes what a successful write has done, given the object after the write. If the
-// write has changed nothing, it returns the zero value and false.
+// classify determines whether a successful write created, updated or deleted an object, and which
+// fields it changed. after is the object after the write. If the write changed nothing, classify
+// returns the zero value and false.
 func (r *writeRequest) classify(after *unstructured.Unstructured) (_ write, hasChanged bool) {
 	t, before := r.target, r.before
 	w := write{writeID: writeID{resource: t.resourceName(), subresource: t.subresource}}
@@ -241,7 +253,8 @@ func (r *writeRequest) classify(after *unstructured.Unstructured) (_ write, hasC
 
 	default:
 		paths := compare.ChangedPaths(before, after)
-		if hasStatusSubresource && t.subresource != "status" { // Another writer has changed the status meanwhile.
+		// This write cannot change the status, so any status change came from another client.
+		if hasStatusSubresource && t.subresource != "status" {
 			paths = slices.DeleteFunc(paths, compare.IsStatus)
 		}
 		if len(paths) == 0 {
@@ -257,8 +270,9 @@ func (r *writeRequest) classify(after *unstructured.Unstructured) (_ write, hasC
 	return w, true
 }
 
-// classifyCollection is classify for the deletion of a collection, whose response lists the deleted
-// objects. It also adds those objects to the run.
+// classifyCollection returns a description of a DeleteCollection request, based on the list of
+// deleted objects in the response. It also tells the recorder to track these objects. It returns
+// false if nothing was deleted.
 func (r *writeRequest) classifyCollection(response *unstructured.Unstructured) (w write, hasChanged bool) {
 	list, err := response.ToList()
 	if err != nil {
@@ -269,7 +283,8 @@ func (r *writeRequest) classifyCollection(response *unstructured.Unstructured) (
 		return write{}, false
 	}
 	for _, item := range items {
-		item.SetKind(strings.TrimSuffix(response.GetKind(), "List")) // The items of a built-in list have no kind.
+		// The items in a list of a built-in type have no kind.
+		item.SetKind(strings.TrimSuffix(response.GetKind(), "List"))
 		r.normalizer.AddObject(&item)
 		r.recorder.include(objectKey{r.target.resource, item.GetNamespace(), item.GetName()}, false)
 		w.deletedNames = append(w.deletedNames, r.normalizer.NameOf(&item))
@@ -278,12 +293,14 @@ func (r *writeRequest) classifyCollection(response *unstructured.Unstructured) (
 	return w, true
 }
 
-// traceRejection adds a write that the API server has rejected to the trace.
+// traceRejection records in the trace that the API server rejected the write. status is the decoded
+// response body.
 func (r *writeRequest) traceRejection(response *http.Response, status *unstructured.Unstructured) {
 	t := r.target
 	rejection := action{isFrequent: true}
 	rejection.text = "rejected " + r.request.Method + " " + r.normalizer.Name(t.resourceName(), t.namespace, t.name)
-	if status.Object["reason"] == "Conflict" { // The message of a conflict is long, and always the same.
+	// Omit the message of a conflict, which is long and always the same.
+	if status.Object["reason"] == "Conflict" {
 		rejection.text += " for a conflict"
 	} else {
 		rejection.detail = fmt.Sprint(response.StatusCode, " ", status.Object["message"])

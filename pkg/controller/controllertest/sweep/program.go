@@ -17,20 +17,30 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/kubeconfig"
 )
 
-// Program is a controller that runs as a process. So that it cannot find the user's cluster, its
-// environment holds only PATH, an empty HOME, a KUBECONFIG for the run, and Env.
+// Program runs a controller as a separate process. The environment of the process contains only
+// PATH, a HOME that is an empty directory, a KUBECONFIG for the test cluster, and Env. This
+// prevents the controller from finding your real cluster.
 //
-// In Command and Env, $KUBECONFIG stands for that file and $NAMESPACE for the run's namespace. $PORT1,
-// $PORT2 and so on stand for free TCP ports, which are the same for all programs and steps of a run.
+// These variables are replaced in Command and Env:
+//
+//   - $KUBECONFIG is the path of the kubeconfig file.
+//   - $NAMESPACE is the namespace of the run.
+//   - $PORT1, $PORT2 and so on are free TCP ports. Each variable has the same value in all programs
+//     and steps of a run.
 type Program struct {
-	Command []string // the program and its arguments
-	Env     map[string]string
-	Dir     string // the working directory; the default is that of this process
+	// Command holds the binary and its arguments.
+	Command []string
+	// Env holds additional environment variables.
+	Env map[string]string
+	// Dir is the working directory. The default is the current directory.
+	Dir string
 }
 
 var kubeconfigVariable = regexp.MustCompile(`\$KUBECONFIG\b`)
 
-// Run is a [Controller]. When ctx ends, it kills the process and its children.
+// Run starts the process and waits for it to exit. When ctx is canceled, Run kills the process and
+// its children. Run can be used as a [Controller], and works only with a context that the sweep
+// passed to it.
 func (p Program) Run(ctx context.Context, config *rest.Config) error {
 	if len(p.Command) == 0 {
 		return errors.New("the program has no command")
@@ -65,7 +75,7 @@ func (p Program) Run(ctx context.Context, config *rest.Config) error {
 		return err
 	}
 	err = cmd.Wait()
-	_ = killGroup() // fails unless it has left children behind
+	_ = killGroup() // an error only means that no children were left
 	return err
 }
 

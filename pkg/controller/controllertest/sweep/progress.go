@@ -8,10 +8,11 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/progress"
 )
 
-// progressLog logs each phase of the sweep, and at regular intervals how many runs are left.
+// progressLog logs the start of each phase of the sweep. It also periodically logs how many runs
+// remain.
 type progressLog struct {
 	out  *log.Logger
-	left atomic.Int64 // The number of runs that the current phase has not finished.
+	left atomic.Int64 // number of unfinished runs in the current phase
 	stop func()
 }
 

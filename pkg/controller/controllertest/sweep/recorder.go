@@ -20,26 +20,28 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// recorder keeps every version of the objects that a step or the controller of a run writes. It
-// watches the API server directly, so it also sees the changes that others make to those objects.
+// recorder stores every version of the objects that the scenario or the controller writes. It
+// watches the API server directly, so it also sees changes that other clients make to these
+// objects.
 type recorder struct {
-	ctx        context.Context // The watches end with this context.
+	ctx        context.Context // canceling ctx stops the watches
 	scope      scope
 	normalizer *compare.Normalizer
-	// onChange is called for each event. before is nil for a new object, and after for a deleted one.
+	// onChange is called for each event. before is nil if the object was created, and after is nil
+	// if it was deleted.
 	onChange func(before, after *unstructured.Unstructured)
 	fail     func(error)
 
-	watchMu sync.Mutex // This is held while a watch starts, and guards watched.
+	watchMu sync.Mutex // guards watched, and is held while a watch starts
 	watched map[schema.GroupResource]bool
 
 	mu       sync.Mutex
-	events   []event           // The events of all objects of the watched resources.
-	included map[objectID]bool // The objects that belong to the run.
+	events   []event           // the events for all objects of the watched resources
+	included map[objectID]bool // the objects that a step or the controller wrote
 	created  []objectKey
 }
 
-// objectID is an objectKey without the version of the API.
+// objectID identifies an object. Unlike objectKey, it does not include the API version.
 type objectID struct {
 	resource        schema.GroupResource
 	namespace, name string
@@ -53,8 +55,8 @@ type event struct {
 	isDeleted bool
 }
 
-// watch starts watching a resource, unless the recorder does so already. It has to be called before
-// each write.
+// watch starts watching the given resource, unless it is already being watched. It must be called
+// before each write, so that the recorder does not miss the event.
 func (r *recorder) watch(resource schema.GroupVersionResource) error {
 	r.watchMu.Lock()
 	defer r.watchMu.Unlock()
@@ -72,7 +74,8 @@ func (r *recorder) watch(resource schema.GroupVersionResource) error {
 	return nil
 }
 
-// clientFor returns the client and the options that select a resource's objects within the scope.
+// clientFor returns a client and list options for the given resource. Both are restricted to the
+// run's namespace, unless the scenario is cluster-wide.
 func (r *recorder) clientFor(resource schema.GroupVersionResource) (dynamic.ResourceInterface, metav1.ListOptions) {
 	key, options := objectKey{resource: resource}, metav1.ListOptions{}
 	switch {
@@ -85,7 +88,8 @@ func (r *recorder) clientFor(resource schema.GroupVersionResource) (dynamic.Reso
 	return r.scope.cluster.clientFor(key), options
 }
 
-// follow records the events of a resource until the run ends.
+// follow records the events from the watch w until r.ctx is canceled. If the watch closes, follow
+// relists the resource and starts a new watch.
 func (r *recorder) follow(resource schema.GroupVersionResource, w watch.Interface) {
 	latest := map[objectID]*unstructured.Unstructured{}
 	for {
@@ -98,7 +102,7 @@ func (r *recorder) follow(resource schema.GroupVersionResource, w watch.Interfac
 		}
 		w.Stop()
 
-		// The API server ends the watches of a custom resource when its CRD is updated.
+		// The API server closes the watches of a custom resource when its CRD is updated.
 		err := sleep(r.ctx, pollInterval)
 		if err == nil {
 			w, err = r.relist(resource, latest)
@@ -110,7 +114,9 @@ func (r *recorder) follow(resource schema.GroupVersionResource, w watch.Interfac
 	}
 }
 
-// relist records what has changed since a watch has ended, and returns a new watch.
+// relist lists the resource after its watch was closed, and records an event for each difference
+// from latest, the last known objects. It returns a new watch that starts at the resourceVersion of
+// the list.
 func (r *recorder) relist(resource schema.GroupVersionResource, latest map[objectID]*unstructured.Unstructured) (watch.Interface, error) {
 	client, options := r.clientFor(resource)
 	list, err := client.List(r.ctx, options)
@@ -129,7 +135,8 @@ func (r *recorder) relist(resource schema.GroupVersionResource, latest map[objec
 		switch known := latest[e.id]; {
 		case known == nil, revision(known) != revision(e.object):
 			r.record(latest, e)
-		case len(compare.ChangedPaths(known, e.object)) > 0: // The new CRD prunes or defaults a field on each read.
+		case len(compare.ChangedPaths(known, e.object)) > 0:
+			// The object was not written, but the new CRD prunes or defaults a field on each read.
 			e.object.SetResourceVersion(list.GetResourceVersion())
 			r.record(latest, e)
 		}
@@ -148,7 +155,8 @@ func newEvent(resource schema.GroupVersionResource, o *unstructured.Unstructured
 	return event{objectID{resource.GroupResource(), o.GetNamespace(), o.GetName()}, o, isDeleted}
 }
 
-// record keeps an event, and applies it to the latest objects of its resource.
+// record stores the event e and calls r.onChange. It also applies e to latest, which holds the
+// current version of each object of the resource.
 func (r *recorder) record(latest map[objectID]*unstructured.Unstructured, e event) {
 	r.normalizer.AddObject(e.object)
 	r.normalizer.SetDeleted(e.object, e.isDeleted)
@@ -163,7 +171,8 @@ func (r *recorder) record(latest map[objectID]*unstructured.Unstructured, e even
 	}
 }
 
-// resources returns the resources that a step or the controller has written, in the form deployments.apps.
+// resources returns the resources that a step or the controller wrote, in the form
+// "deployments.apps".
 func (r *recorder) resources() sets.Set[string] {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -174,7 +183,9 @@ func (r *recorder) resources() sets.Set[string] {
 	return resources
 }
 
-// include adds an object to the history of the run, together with its earlier versions.
+// include marks the object with the given key as part of the test, so that the history method
+// returns its events, including earlier events. isCreated is true if the run created the object and
+// must delete it afterward.
 func (r *recorder) include(key objectKey, isCreated bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -184,14 +195,15 @@ func (r *recorder) include(key objectKey, isCreated bool) {
 	}
 }
 
-// createdObjects returns the objects that the run has created, oldest first.
+// createdObjects returns the keys of the objects that the run created, oldest first.
 func (r *recorder) createdObjects() []objectKey {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.created)
 }
 
-// history returns the changes of the run's objects, in the order in which they were stored.
+// history returns the events for the objects that a step or the controller wrote, in the order in
+// which the API server stored the changes.
 func (r *recorder) history() history {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -200,7 +212,8 @@ func (r *recorder) history() history {
 	return events
 }
 
-// secrets returns every version of the Secrets in the run's namespace, whoever has written them.
+// secrets returns every recorded version of the Secrets in the run's namespace, no matter which
+// client wrote them.
 func (r *recorder) secrets() (versions Objects) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -212,17 +225,18 @@ func (r *recorder) secrets() (versions Objects) {
 	return versions
 }
 
-// revision returns the resourceVersion of an object as a number. The control plane has one etcd, so
-// this number orders the versions of all objects.
+// revision returns the resourceVersion of o as a number. The test control plane uses a single etcd,
+// so these numbers are comparable across all objects.
 func revision(o *unstructured.Unstructured) int64 {
-	n, _ := strconv.ParseInt(o.GetResourceVersion(), 10, 64) // every stored object has a number
+	n, _ := strconv.ParseInt(o.GetResourceVersion(), 10, 64) // always numeric for a stored object
 	return n
 }
 
-// history holds events in the order in which the API server has stored them.
+// history is a list of watch events, in the order in which the API server stored the changes.
 type history []event
 
-// splitAt returns the events up to a revision, and the versions that were stored after it.
+// splitAt splits the history at the etcd revision last. until holds the events up to and including
+// that revision. later holds the objects from all later events.
 func (h history) splitAt(last int64) (until history, later Objects) {
 	for _, e := range h {
 		if revision(e.object) <= last {
@@ -234,7 +248,8 @@ func (h history) splitAt(last int64) (until history, later Objects) {
 	return until, later
 }
 
-// replay calls visit for each change, until that returns an error.
+// replay calls visit for each event, with all objects as they were before and after the event. It
+// stops at the first error and returns that error.
 func (h history) replay(visit func(before, after Objects) error) error {
 	current := map[objectID]*unstructured.Unstructured{}
 	var before Objects
@@ -266,8 +281,8 @@ func (e event) applyTo(objects map[objectID]*unstructured.Unstructured) {
 	}
 }
 
-// hadDeletedOwner reports whether an owner of an object had been deleted, or was being deleted,
-// when this version of the object was stored.
+// hadDeletedOwner reports whether one of the owners of o was already deleted or terminating when
+// this version of o was stored.
 func (h history) hadDeletedOwner(o *unstructured.Unstructured) bool {
 	return slices.ContainsFunc(h, func(e event) bool {
 		isOwner := slices.ContainsFunc(o.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.UID == e.object.GetUID() })

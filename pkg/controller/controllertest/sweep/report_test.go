@@ -1,6 +1,7 @@
 package sweep_test
 
-// These tests check that a report neither hides a bug nor invents one, and says what it has not seen.
+// These tests check that a report shows all real bugs, shows no false ones, and lists what was not
+// compared.
 
 import (
 	"context"
@@ -167,7 +168,7 @@ func TestInterruptedSweepReportsTheFinishedRuns(t *testing.T) {
 }
 
 // The controller keeps the name that the API server has generated for its first Secret, and uses it
-// again when the user has deleted that Secret.
+// again after a step deletes that Secret.
 func TestStepDeletesAChildWithAGeneratedName(t *testing.T) {
 	t.Parallel()
 	controller := toyOf(func(c *toy, spec *corev1.ConfigMap) error {

@@ -15,26 +15,26 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
 )
 
-// target identifies the object, the collection or the subresource that a request addresses.
+// target identifies the object, collection or subresource that an API request refers to.
 type target struct {
 	objectKey
 	subresource string
 }
 
-// targetOf parses the path of a request. It returns false if the request does not address a
-// resource, as a request for discovery does not.
+// targetOf returns the target of a request, based on its URL path. It returns false for
+// non-resource requests, such as discovery.
 func targetOf(r *http.Request) (target, bool) {
 	p, ok := apipath.Parse(strings.TrimSuffix(r.URL.Path, "/"))
 	return target{objectKey{p.Resource, p.Namespace, p.Name}, p.Subresource}, ok
 }
 
-// resourceName returns the resource in the form deployments.apps.
+// resourceName returns the resource and its group, in the form "deployments.apps".
 func (t target) resourceName() string { return t.resource.GroupResource().String() }
 
 func (t target) isLease() bool { return t.resourceName() == "leases.coordination.k8s.io" }
 
-// isUntracked reports whether the target is not part of a controller's result. That is true for
-// Events, and for requests that store nothing, such as a TokenReview.
+// isUntracked reports whether requests for this target are forwarded without being recorded or
+// getting faults. This applies to Events and to requests that store nothing, such as a TokenReview.
 func (t target) isUntracked() bool {
 	switch t.resource.Group {
 	case "events.k8s.io", "authentication.k8s.io", "authorization.k8s.io":
@@ -46,14 +46,16 @@ func (t target) isUntracked() bool {
 	return false
 }
 
-// scope says which part of the cluster a run may use.
+// scope describes the part of the cluster that a run is allowed to use: either one namespace or the
+// whole cluster.
 type scope struct {
 	cluster       *cluster
 	namespace     string
 	isClusterWide bool
 }
 
-// checkWrite returns an error for a write that would disturb other runs.
+// checkWrite returns an error if the object with the given key is outside the scope. Writing such
+// an object would interfere with concurrent runs.
 func (s scope) checkWrite(key objectKey) error {
 	switch {
 	case s.isClusterWide, key.namespace == s.namespace, key.resource == namespaces && key.name == s.namespace:
@@ -64,8 +66,8 @@ func (s scope) checkWrite(key objectKey) error {
 	return errors.New("that is outside the namespace of the run: use $NAMESPACE, or set clusterWide")
 }
 
-// forward passes a request on. Unless the run is cluster-wide, it restricts a list or a watch of all
-// namespaces to the run's namespace, which hides the objects of other runs.
+// forward sends the request to next. Unless the scope is cluster-wide, it first restricts a list or
+// watch across all namespaces to s.namespace. This hides the objects of concurrent runs.
 func (s scope) forward(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	switch t, isResource := targetOf(r); {
 	case s.isClusterWide, !isResource, r.Method != http.MethodGet, t.name != "", t.namespace != "":
@@ -80,12 +82,14 @@ func (s scope) forward(r *http.Request, next http.RoundTripper) (*http.Response,
 	return next.RoundTrip(r)
 }
 
-// timeoutResponse returns what an API server sends if it does not know whether a write was stored.
+// timeoutResponse returns a 504 Timeout response. The API server sends this response when it does
+// not know whether a write was stored.
 func timeoutResponse() *http.Response {
 	return errorResponse(apierrors.NewTimeoutError("request did not complete within the allotted timeout", 0))
 }
 
-// internalErrorResponse returns a 500. It has no Retry-After, so client-go does not retry by itself.
+// internalErrorResponse returns a response with status 500. The response has no Retry-After header,
+// so client-go does not retry automatically.
 func internalErrorResponse() *http.Response {
 	return errorResponse(apierrors.NewInternalError(errors.New("the sweep has failed this request")))
 }
@@ -102,11 +106,13 @@ func errorResponse(err *apierrors.StatusError) *http.Response {
 	}
 }
 
-// roundTripJSON sends a request and returns the response together with the object in it. It asks
-// for JSON, which every client understands, whatever the client has asked for.
+// roundTripJSON sends the request and returns the response and its decoded body. The caller can
+// still read the body. roundTripJSON overrides the Accept header to request JSON, which every
+// client can decode.
 func roundTripJSON(r *http.Request, next http.RoundTripper) (*http.Response, *unstructured.Unstructured, error) {
 	r.Header.Set("Accept", "application/json")
-	r.Header.Del("Accept-Encoding") // Without this header, the transport decompresses the response.
+	// Without this header, the transport decompresses the response.
+	r.Header.Del("Accept-Encoding")
 	response, err := next.RoundTrip(r)
 	if err != nil {
 		return nil, nil, err
@@ -122,8 +128,8 @@ func roundTripJSON(r *http.Request, next http.RoundTripper) (*http.Response, *un
 	return response, object, nil
 }
 
-// dryRunOf returns a copy of a write request that the API server does not store. The original
-// request can still be sent.
+// dryRunOf returns a copy of the write request r with dryRun=All set. It buffers the body, so that
+// r can still be sent afterward.
 func dryRunOf(r *http.Request) (*http.Request, error) {
 	dryRun := r.Clone(r.Context())
 	query := dryRun.URL.Query()

@@ -13,54 +13,59 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// startup is the number of the step before the first one, in which the controller starts.
+// startup is the step index for requests that the controller sends before the first step.
 const startup = -1
 
-// writeID identifies a write across runs. Its position among all writes would not, because their
-// number and their order vary.
+// writeID identifies a write request, so that the same write can be recognized in different runs of
+// a scenario. A sequence number would not work, because the number and order of writes vary between
+// runs.
 type writeID struct {
 	step        int
-	verb        string // This is create, update or delete.
-	resource    string // For example, deployments.apps.
-	object      string // The normalized name, such as Deployment/web.
+	verb        string // create, update or delete
+	resource    string // for example, deployments.apps
+	object      string // the normalized name, such as Deployment/web
 	subresource string
-	nth         int // This counts the writes that agree in all other fields, from 1.
+	// nth distinguishes writes that are equal in all other fields. It starts at 1.
+	nth int
 }
 
 func (id writeID) String() string {
 	return strings.TrimSpace(id.verb + " " + id.object + " " + id.subresource)
 }
 
-// write is a request of the controller that has changed something.
+// write describes a request from the controller that created, changed or deleted objects.
 type write struct {
 	writeID
-	// stored is the object as it was created or updated, or before it was deleted. It is nil for
-	// the deletion of a collection.
+	// stored is the object after a create or update, or the object before a delete. It is nil for a
+	// DeleteCollection request.
 	stored        *unstructured.Unstructured
-	paths         []string // The fields that an update has changed.
-	deletedNames  []string // The names of the objects that the deletion of a collection has deleted.
+	paths         []string // the fields that an update changed
+	deletedNames  []string // the objects that a DeleteCollection request deleted
 	isRollout     bool
 	changesStatus bool
 }
 
-// readID identifies a GET or a LIST across runs.
+// readID identifies a GET or LIST request, so that the same read can be recognized in different
+// runs of a scenario.
 type readID struct {
 	step int
-	verb string // This is get or list.
-	// description holds the resource and the normalized name, followed by the subresource or the selectors.
+	verb string // get or list
+	// description holds the resource and the normalized name, followed by the subresource or the
+	// selectors.
 	description string
 }
 
 func (id readID) String() string { return id.verb + " " + id.description }
 
-// requestLog records what the controller of a run has read and written. It is safe for concurrent use.
+// requestLog records the reads and writes that the controller sends during one run. It is safe for
+// concurrent use.
 type requestLog struct {
 	mu      sync.Mutex
-	step    int // The latest step that has begun.
+	step    int // index of the current step
 	writes  []write
-	reads   []readID         // Each distinct read, in order.
-	listed  sets.Set[string] // The resources that the running instance has listed or watched.
-	watched sets.Set[string] // The resources that any instance has watched.
+	reads   []readID         // each distinct read, in order
+	listed  sets.Set[string] // resources that the controller listed or watched since its last start
+	watched sets.Set[string] // resources that the controller watched at any time
 }
 
 func newRequestLog() *requestLog {
@@ -73,7 +78,8 @@ func (l *requestLog) startStep(step int) {
 	l.step = step
 }
 
-// nextID returns the ID that a write would get if it were added now.
+// nextID returns id with its step and nth fields set as if the write were added now. It does not
+// modify the log.
 func (l *requestLog) nextID(id writeID) writeID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -86,7 +92,7 @@ func (l *requestLog) nextID(id writeID) writeID {
 	return id
 }
 
-// addWrite records a write whose ID is from nextID.
+// addWrite records a write. The ID of the write must come from nextID.
 func (l *requestLog) addWrite(w write) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,7 +110,7 @@ func (l *requestLog) addRead(verb, description string) readID {
 	return id
 }
 
-// addListed records that the running instance has listed or watched a resource successfully.
+// addListed records that the controller successfully listed or watched the given resource.
 func (l *requestLog) addListed(resource string, isWatch bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -114,14 +120,15 @@ func (l *requestLog) addListed(resource string, isWatch bool) {
 	}
 }
 
-// clearListed is called when an instance has ended.
+// clearListed forgets which resources the controller listed. It is called when the controller
+// stops, because a restarted controller must list them again.
 func (l *requestLog) clearListed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.listed.Clear()
 }
 
-// requests is a copy of a requestLog.
+// requests is a snapshot of the contents of a requestLog.
 type requests struct {
 	writes          []write
 	reads           []readID
@@ -134,7 +141,8 @@ func (l *requestLog) snapshot() requests {
 	return requests{slices.Clone(l.writes), slices.Clone(l.reads), l.listed.Clone(), l.watched.Clone()}
 }
 
-// objectsWithStatusWrites returns the names of the objects whose status the controller has written.
+// objectsWithStatusWrites returns a map that is true for the name of each object whose status the
+// controller wrote.
 func (r requests) objectsWithStatusWrites() map[string]bool {
 	objects := map[string]bool{}
 	for _, w := range r.writes {
@@ -143,10 +151,11 @@ func (r requests) objectsWithStatusWrites() map[string]bool {
 	return objects
 }
 
-// counts returns how often the controller has created, deleted and rolled out each object.
+// counts returns how often the controller created and deleted each object, and how often it changed
+// the object's pod template (a rollout).
 //
-// It leaves out a child that was created for a deleted owner. Any controller with a stale cache does
-// that, and the garbage collector removes the child.
+// Objects that were created for an already deleted owner are not counted. Any controller with a
+// stale cache can create such objects, and the garbage collector removes them.
 func (r requests) counts(h history) map[compare.Field]int {
 	counts, garbage := map[compare.Field]int{}, sets.New[types.UID]()
 	for _, w := range r.writes {
@@ -168,7 +177,8 @@ func (r requests) counts(h history) map[compare.Field]int {
 	return counts
 }
 
-// describeLastWrite returns the end of a sentence about the latest write, or "" if there is none.
+// describeLastWrite describes the controller's most recent write, as a clause that can be appended
+// to a message. It returns "" if there were no writes.
 func (r requests) describeLastWrite() string {
 	if len(r.writes) == 0 {
 		return ""

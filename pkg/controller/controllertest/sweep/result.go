@@ -11,38 +11,51 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// result is what remains of a run when it has ended.
+// result holds the data that was collected during one run of a scenario.
 type result struct {
 	fault       fault
 	wasInjected bool
 
-	outcomes     map[int]compare.Outcome // The outcome of each step that was checked.
-	lastStep     int                     // The latest step that was begun. A run ends at its first findings.
-	findings     []compare.Finding
-	hasUnmetWant bool            // One of the findings is that a step has not led to what it wants.
-	ignored      []compare.Field // These differences are in the ignore list.
-	causedBySkip []compare.Field // These differences come from a step that the controller has skipped.
+	// outcomes maps the index of each checked step to its outcome.
+	outcomes map[int]compare.Outcome
+	// lastStep is the index of the last step that was started. A run stops after the first step
+	// that has findings.
+	lastStep int
+	findings []compare.Finding
+	// hasUnmetWant is true if one of the findings is an unmet Step.Want or Step.Gone.
+	hasUnmetWant bool
+	// ignored lists the fields that differed but are in the ignore list.
+	ignored []compare.Field
+	// causedBySkip lists the fields that differed only because the controller skipped a step.
+	causedBySkip []compare.Field
 
 	requests      requests
-	listedAtStart sets.Set[string] // The resources that the controller has listed before the first step.
-	written       sets.Set[string] // The resources that a step or the controller has written.
+	listedAtStart sets.Set[string] // resources that the controller listed before the first step
+	written       sets.Set[string] // resources that a step or the controller wrote
 
-	changes          []compare.Finding // An upgrade has made these changes, which are not findings.
-	stepsWithoutWant []string          // Nothing checks the results of these steps after an upgrade.
+	// changes lists the changes that an upgrade made and that are not findings.
+	changes []compare.Finding
+	// stepsWithoutWant lists the numbers of the steps after an upgrade that set neither Want nor
+	// Gone. Nothing checks the results of these steps.
+	stepsWithoutWant []string
 
-	secrets []string // The texts that the report has to hide.
-	trace   []string // The secrets are already hidden in the trace and in the log.
+	// secrets holds the Secret data that the report must redact. The trace and the log are already
+	// redacted.
+	secrets []string
+	trace   []string
 	log     string
 }
 
-// isNondeterministic reports whether the run has differed from the baseline without its fault, and
-// has shown nothing that is wrong in itself.
+// isNondeterministic reports whether the run differed from the baseline even though its fault was
+// not injected. It returns false if the run also found a definite bug, such as a violated
+// invariant.
 func (r *result) isNondeterministic() bool {
 	isBug := func(f compare.Finding) bool { return !f.DependsOnBaseline() }
 	return !r.wasInjected && len(r.findings) > 0 && !slices.ContainsFunc(r.findings, isBug)
 }
 
-// statesAfterSkip returns the state after each step, or nil if the run has not skipped its fault's step.
+// statesAfterSkip returns the state of the objects after each checked step, keyed by step index. It
+// returns nil unless the fault made the controller skip the step in which the fault started.
 func (r *result) statesAfterSkip() map[int]compare.State {
 	if _, wasChecked := r.outcomes[r.fault.step]; wasChecked {
 		return nil
@@ -54,7 +67,8 @@ func (r *result) statesAfterSkip() map[int]compare.State {
 	return states
 }
 
-// describeTrace returns the steps, the writes and the faults of the run, and optionally its log.
+// describeTrace formats the steps, writes and faults of the run for the report. If withLog is true,
+// it appends the last lines of the controller's log.
 func (r *result) describeTrace(withLog bool) string {
 	const linesOfLog = 40
 	var lines []string
@@ -77,12 +91,14 @@ func indent(lines []string) (indented []string) {
 	return indented
 }
 
-// errorWithTrace returns an error with the trace and the log of the run, and without the data of Secrets.
+// errorWithTrace returns an error that contains the text of err, followed by the trace of the run
+// and the controller's log. Secret data is redacted.
 func (r *result) errorWithTrace(err error) error {
 	return errors.New(strings.TrimSpace(newRedactor(r.secrets)(err.Error()) + "\n" + r.describeTrace(true)))
 }
 
-// findingsError returns an error for a run that was supposed to have no findings.
+// findingsError returns an error for a run that was expected to pass but failed. The error contains
+// the given problem, the last finding, the trace and the controller's log.
 func (r *result) findingsError(problem string) error {
 	last := r.findings[len(r.findings)-1].Describe(newRedactor(r.secrets))
 	return errors.New(problem + ": " + last + "\n" + r.describeTrace(true))

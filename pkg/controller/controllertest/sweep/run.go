@@ -22,11 +22,11 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// environment holds what the user, the observer and the checker of one run all need: the run's part
-// of the cluster, and the records of what happens there.
+// environment holds the state that the components of one test run share. This includes the run's
+// namespace and the records of all requests and object changes.
 type environment struct {
 	ctx  context.Context
-	fail context.CancelCauseFunc // This ends the run with an error.
+	fail context.CancelCauseFunc // aborts the run with an error
 
 	scope      scope
 	ignore     compare.IgnoreList
@@ -38,15 +38,17 @@ type environment struct {
 	trace    *trace
 }
 
-// noteChange counts a change of an object as activity, unless all of its fields are ignored. paths
-// is empty for a creation or a deletion.
+// noteChange resets the idle timer because the named object changed. It does nothing if all changed
+// fields are in the ignore list. paths lists the changed fields, and is empty if the object was
+// created or deleted.
 func (e *environment) noteChange(object string, paths []string) {
 	if !e.ignore.IgnoresChange(object, paths) {
 		e.activity.noteChange()
 	}
 }
 
-// onEvent is called for each event that the recorder receives.
+// onEvent passes a watch event from the recorder to noteChange. before is nil if the object was
+// created, and after is nil if it was deleted.
 func (e *environment) onEvent(before, after *unstructured.Unstructured) {
 	var paths []string
 	if before != nil && after != nil {
@@ -62,11 +64,12 @@ func (e *environment) normalizePaths(paths []string) (normalized []string) {
 	return normalized
 }
 
-// run owns the namespace and the processes of one run. runsteps.go and upgrade.go say what happens in it.
+// run is a single execution of a scenario, with at most one fault. It owns a namespace and the
+// running controller. The code that goes through the steps is in runsteps.go and upgrade.go.
 type run struct {
 	*environment
 	scenario Scenario
-	baseline *baseline // This is nil in the baseline runs themselves, and in an upgrade.
+	baseline *baseline // nil in the baseline runs and in the upgrade run
 
 	executor   *stepExecutor
 	observer   *observer
@@ -75,23 +78,24 @@ type run struct {
 	log        *logBuffer
 
 	mu    sync.Mutex
-	ports map[string]string // The port for each variable, such as $PORT1.
+	ports map[string]string // maps a variable, such as $PORT1, to its port number
 }
 
 type runKey struct{}
 
 func runOf(ctx context.Context) *run { return ctx.Value(runKey{}).(*run) }
 
-// runner creates the runs of a scenario on one control plane.
+// runner executes the runs of a scenario on one control plane.
 type runner struct {
 	scenario Scenario
 	ignore   compare.IgnoreList
 	cluster  *cluster
-	secrets  Objects // The Secrets that exist before the runs.
+	secrets  Objects // the Secrets that existed before the first run
 }
 
-// execute creates a run, calls body, and then removes what the run has created. play has to fill in
-// the result's findings. A finding is not an error.
+// execute sets up a run with the fault f, calls body, and then deletes the objects that the run
+// created. b is the baseline to compare with, and can be nil. body must record the controller's
+// bugs as findings in the result, and return an error only if the run could not be completed.
 func (s *runner) execute(ctx context.Context, f fault, b *baseline, body func(*run, *result) error) (*result, error) {
 	r, res := s.newRun(ctx, f, b), &result{fault: f}
 	err := r.prepareAndRun(func() error { return body(r, res) })
@@ -141,8 +145,8 @@ func (s *runner) newRun(ctx context.Context, f fault, b *baseline) *run {
 	return r
 }
 
-// prepareAndRun parses the steps, creates the namespace, starts the actor, and calls body. It then
-// stops the actor, and the controller that play has started.
+// prepareAndRun parses the steps, creates the namespace, starts Scenario.Actor, and calls body.
+// When body returns, prepareAndRun stops the controller and the actor.
 func (r *run) prepareAndRun(body func() error) error {
 	for i, step := range r.scenario.Steps {
 		parsed, err := step.parse(r.expand)
@@ -157,7 +161,8 @@ func (r *run) prepareAndRun(body func() error) error {
 		return err
 	}
 	r.normalizer.AddObject(namespace)
-	if err := r.recorder.watch(secrets); err != nil { // The report hides their data, whoever writes them.
+	// The report must redact the data of all Secrets, no matter which client writes them.
+	if err := r.recorder.watch(secrets); err != nil {
 		return err
 	}
 
@@ -170,12 +175,14 @@ func (r *run) prepareAndRun(body func() error) error {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = actor.stop() }() // Its requests fail from then on, even if it does not return.
+		// stop makes the actor's requests fail even if the actor does not return, so the error can
+		// be ignored.
+		defer func() { _ = actor.stop() }()
 	}
 	return cmp.Or(body(), r.stopController())
 }
 
-// cleanUp deletes what the run has created, newest first, and then its namespace.
+// cleanUp deletes the objects that the run created, newest first, and then the run's namespace.
 func (r *run) cleanUp(ctx context.Context) error {
 	created := append([]objectKey{{resource: namespaces, name: r.scope.namespace}}, r.recorder.createdObjects()...)
 	for _, key := range slices.Backward(created) {
@@ -188,7 +195,8 @@ func (r *run) cleanUp(ctx context.Context) error {
 
 var portVariable = regexp.MustCompile(`\$PORT\d*\b`)
 
-// expand replaces $NAMESPACE and the variables for ports. It reserves a port on its first use.
+// expand replaces $NAMESPACE and port variables such as $PORT1 in text. It reserves a free port the
+// first time it sees each port variable.
 func (r *run) expand(text string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -205,12 +213,13 @@ func (r *run) expand(text string) string {
 	})
 }
 
-// controllerError says that the controller has exited, or has not started.
+// controllerError reports that the controller exited or failed to start.
 type controllerError string
 
 func (e controllerError) Error() string { return "the controller " + string(e) }
 
-// startController starts a controller, and waits until it has listed or watched its resources.
+// startController starts the given controller and waits until it has listed or watched its
+// resources.
 func (r *run) startController(controller Controller) (err error) {
 	r.activity.noteChange()
 	r.controller, err = startInstance(r.ctx, r.scope.cluster.config, controller, r.observer.intercept, r.onExit)
@@ -224,7 +233,8 @@ func (r *run) startController(controller Controller) (err error) {
 		}
 		return listed.IsSuperset(r.baseline.listedAtStart) && r.activity.isIdleFor(briefIdle), nil
 	})
-	// After a fault, the state will show that the controller has not started.
+	// If a fault was already injected, a failed start is not an error. The state check reports it
+	// as a finding.
 	if err == nil && r.requests.snapshot().listed.Len() == 0 && !r.injector.is(injected) {
 		return controllerError("has not listed or watched anything: " +
 			"let it use the given configuration, or raise timeout if it starts slowly")
@@ -232,7 +242,8 @@ func (r *run) startController(controller Controller) (err error) {
 	return err
 }
 
-// onExit is called when the controller exits by itself. That is allowed only in a run with a fault.
+// onExit handles a controller that exited without being stopped. In a run with a fault, onExit
+// records the exit and prepares for the restart. In any other run, it fails the run.
 func (r *run) onExit(err error) {
 	if r.baseline == nil {
 		r.fail(controllerError(describeExit(err)))
@@ -252,7 +263,8 @@ func describeExit(err error) string {
 	return "has failed: " + err.Error()
 }
 
-// stopController crashes the controller if it is running, and waits until it has ended.
+// stopController simulates a crash of the controller and waits until the controller returns. It
+// does nothing if no controller was started.
 func (r *run) stopController() error {
 	if r.controller == nil {
 		return nil

@@ -9,11 +9,11 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// reactionTime is how long the cluster has to be idle until the controller has had its chance to act
-// under a fault. If this is too short for a controller, a run only tests less.
+// reactionTime is how long the cluster must be idle during a fault before the sweep assumes that
+// the controller has reacted. If a controller needs longer, the run tests less, but does not fail.
 const reactionTime = time.Second
 
-// runBaseline plays all steps without a fault.
+// runBaseline starts the controller and runs all steps of the scenario without a fault.
 func runBaseline(r *run, res *result) error {
 	if err := r.startController(r.scenario.Controller); err != nil {
 		return err
@@ -22,7 +22,8 @@ func runBaseline(r *run, res *result) error {
 	return runSteps(newChecker(r, res), 0, len(r.scenario.Steps))
 }
 
-// runSteps takes and checks the steps from first to end-1. It stops at the first findings.
+// runSteps executes the steps with the indexes first to end-1, and checks the cluster state after
+// each step. It stops early as soon as a check finds a problem.
 func runSteps(c *checker, first, end int) error {
 	for n := first; n < end && len(c.result.findings) == 0; n++ {
 		c.result.lastStep = n
@@ -36,21 +37,24 @@ func runSteps(c *checker, first, end int) error {
 	return nil
 }
 
-// faultRun plays all steps, with a fault in one of them.
+// faultRun runs all steps of a scenario and injects a fault during one of the steps.
 type faultRun struct {
 	*checker
 	fault fault
-	// afterSkip holds the states of the run that has skipped the fault's step entirely. It is nil
-	// if there is no such run, or if this is that run.
+	// afterSkip holds the states from another run, in which the controller skipped the step of this
+	// fault entirely. It is nil if there is no such run, or if this run is the one that skips the
+	// step.
 	afterSkip map[int]compare.State
 }
 
-// runWithFault returns a function that plays a run with the run's fault.
+// runWithFault returns a function for runner.execute that runs all steps and injects the run's
+// fault. afterSkip can be nil, and is described at faultRun.afterSkip.
 func runWithFault(afterSkip map[int]compare.State) func(*run, *result) error {
 	return func(r *run, res *result) error {
 		withFault := &faultRun{newChecker(r, res), res.fault, afterSkip}
 		err := withFault.runAllSteps()
-		if errors.Is(err, errBlocked) { // The baseline runs could take this step.
+		// The same step succeeded in the baseline runs, so this is a finding.
+		if errors.Is(err, errBlocked) {
 			blocked := compare.Finding{Kind: compare.StepBlocked, Field: compare.Field{Object: "the user"}, Message: err.Error()}
 			res.findings = append(res.findings, blocked)
 			return nil
@@ -77,15 +81,16 @@ func (r *faultRun) runAllSteps() error {
 			return err
 		}
 	}
-	// The state has to last longer than after other steps, because a retry may still spoil it.
+	// Wait longer than after other steps, because a retry can still break the state.
 	if err := r.checkStep(last, r.scenario.Settle); err != nil {
 		return err
 	}
 	return runSteps(r.checker, last+1, len(r.scenario.Steps))
 }
 
-// executeStepUntilFault takes the fault's step, and returns when the fault has been injected. The fault
-// is not injected if the step is complete without the request that the fault waits for.
+// executeStepUntilFault executes the step in which the fault starts, and returns as soon as the
+// fault is injected. If the fault targets a request that the controller does not send, the method
+// returns when the step is complete, without injecting the fault.
 func (r *faultRun) executeStepUntilFault() error {
 	f := r.fault
 	if f.start == beforeStep {
@@ -124,8 +129,9 @@ func (r *faultRun) stopIfCrashed() error {
 	return nil
 }
 
-// endFault lets the fault last until its end, and takes the next step meanwhile if the fault asks
-// for that. It returns the last step that has been taken.
+// endFault waits until the injected fault is due to end, and then resumes the delayed watches and
+// restarts a crashed controller. If the fault lasts through the next step, endFault executes that
+// step first. It returns the index of the last step that was executed.
 func (r *faultRun) endFault() (lastStep int, _ error) {
 	f, lastStep := r.fault, r.fault.step
 	if f.end != atOnce {
@@ -137,7 +143,8 @@ func (r *faultRun) endFault() (lastStep int, _ error) {
 			orphans := r.executor.steps[next].propagation == metav1.DeletePropagationOrphan
 			lastStep, r.skipped = next, &compare.SkippedStep{Step: f.step, NextStepOrphans: orphans, States: r.afterSkip}
 			r.waitDuringFault()
-		case !errors.Is(err, errBlocked): // A blocked step is taken after the fault instead.
+		case !errors.Is(err, errBlocked):
+			// If the step is blocked, it is executed after the fault ends instead.
 			return 0, err
 		}
 	}
@@ -150,8 +157,9 @@ func (r *faultRun) endFault() (lastStep int, _ error) {
 	return lastStep, nil
 }
 
-// waitDuringFault gives the cluster and the controller time to act under the fault. It does not insist
-// on an idle cluster, because the controller may never come to rest while the fault lasts.
+// waitDuringFault gives the cluster and the controller time to react while the fault is active. It
+// waits until the cluster is idle, but for no longer than twice Scenario.Settle, because the fault
+// can keep the controller busy indefinitely.
 func (r *faultRun) waitDuringFault() {
 	idle := reactionTime
 	if r.fault.crashes {

@@ -15,119 +15,155 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
-// Scenario says what to sweep. Only Controller and Steps are required.
+// Scenario describes a test: the controller to test, and the changes to Kubernetes objects that the
+// controller must handle. Only Controller and Steps are required.
 type Scenario struct {
+	// Controller runs the controller under test.
 	Controller Controller
-	Steps      []Step
+	// Steps lists the changes that each run makes to the cluster, in order.
+	Steps []Step
 
-	// CRDs lists files of YAML or JSON, or directories of such files, that are applied once before
-	// all runs. They may also hold other objects that all runs share and that no run changes.
+	// CRDs lists YAML or JSON files, or directories of such files, that are applied once before all
+	// runs. The files can also contain other objects that all runs share. A run must not change
+	// these objects.
 	CRDs []string
 
-	// Upgrade adds one run in which Controller takes over from its previous version.
+	// Upgrade, if set, adds one run that upgrades from a previous version to Controller.
 	Upgrade *Upgrade
 
-	// ControlPlane is the control plane to use. By default the sweep starts a full one, with a
-	// garbage collector and simulated nodes. Test never downloads or compiles the binaries of a
-	// control plane. If they are missing, it fails with the command that gets them.
+	// ControlPlane is the control plane to use. By default, the sweep starts a full control plane,
+	// with a garbage collector and simulated nodes. Test never downloads or compiles the binaries
+	// of a control plane. If they are missing, Test fails and prints the command that gets them.
 	ControlPlane *controlplane.ControlPlane
 
 	// ClusterWide must be set if a step or the controller writes cluster-scoped objects, or writes
-	// to several namespaces. The runs then take turns, and nothing else may use the control plane
-	// meanwhile. Otherwise each run's controller sees only the namespace of that run.
+	// to several namespaces. The sweep then executes one run at a time, and nothing else must use
+	// the control plane during the sweep. If ClusterWide is false, the controller sees only the
+	// namespace of its run.
 	ClusterWide bool
 
-	// Ignore lists what may differ, in the form in which the report prints it: an object
-	// ("ConfigMap/lock"), a field of any object (".status.lastSync"), both ("Foo/* .status.attempts"),
-	// or a count ("Pod/web (creations)"). A field includes everything below it, and * stands for any
-	// text without a space.
+	// Ignore lists the differences between runs that are not reported as findings. Each entry is
+	// written the way the report prints it, and names one of the following:
+	//
+	//   - an object: "ConfigMap/lock"
+	//   - a field of any object: ".status.lastSync"
+	//   - a field of a specific object: "Foo/* .status.attempts"
+	//   - a count: "Pod/web (creations)"
+	//
+	// An entry for a field also covers all nested fields. A * matches any text without a space.
 	Ignore []string
 
-	// Invariant is called for each change of an object that a step or the controller writes, whoever
-	// has made the change, in the order in which the API server has stored the changes. An error is
-	// a finding. Invariant must keep no state, because it sees each change again after every later
-	// step, and different runs call it concurrently.
+	// Invariant, if set, checks a condition that must hold at all times. It is called for every
+	// change to an object that a step or the controller writes, no matter which client made the
+	// change. The calls follow the order in which the API server stored the changes. A returned
+	// error is reported as a finding.
+	//
+	// Invariant must not keep state. It is called again for each change after every later step, and
+	// different runs call it concurrently.
 	Invariant func(before, after Objects) error
 
-	// Actor runs beside the controller, without faults. It plays a part that the control plane
-	// lacks, such as a gateway or an external service.
+	// Actor, if set, is a second controller that runs next to Controller and gets no faults. It
+	// simulates a component that the control plane lacks, such as a gateway or an external service.
 	Actor Controller
 
-	// Settle is how long the cluster has to be idle until a step counts as complete. The default
+	// Settle is how long the cluster must be idle before a step is considered complete. The default
 	// is 2 seconds.
 	Settle time.Duration
-	// Timeout is how long the cluster has to be idle until a wrong state counts as final. It has to
-	// exceed the controller's delay before a retry. If the controller is still busy after three
-	// times as long, that is a finding too. The default is 15 seconds.
+	// Timeout is how long the cluster must be idle before a wrong state is considered final. It
+	// must be longer than the controller's delay before a retry. If the controller is still busy
+	// after three times the Timeout, that is also reported as a finding. The default is 15 seconds.
+	// A Timeout that is shorter than Settle is raised to Settle.
 	Timeout time.Duration
-	// Baselines is the number of runs without faults. A field that varies between them is not
-	// compared. The default is 3, and the minimum is 2.
+	// Baselines is the number of runs without faults. If the value of a field varies between these
+	// runs, the value is not compared. The default is 3, and the minimum is 2.
 	Baselines int
-	// Parallel is the number of runs at a time. The default is 4 for each CPU, and at most 16.
+	// Parallel is the number of runs that execute concurrently. The default is 4 per CPU, up to a
+	// total of 16.
 	Parallel int
 }
 
-// Upgrade describes the run named "upgrade". The previous version of the controller plays the first
-// steps. Then it is stopped, the CRDs are updated, and the Scenario's Controller plays the remaining
-// steps. To test a rollback, swap the two versions and their CRDs.
+// Upgrade configures a test that upgrades the controller in the middle of a scenario. The first
+// steps run against the previous version of the controller. The sweep then stops that version,
+// updates the CRDs, and runs the remaining steps against Scenario.Controller. To test a rollback,
+// swap the two versions and their CRDs.
 //
-// It is a finding if the takeover rolls out a workload, deletes an object or changes a value of a
-// Secret, if the API server rejects the new CRDs, or if a step no longer works. The run has no other
-// faults. It starts a full control plane of its own, even if the Scenario has one.
+// The sweep reports a finding in these cases:
+//
+//   - The upgrade rolls out a workload, deletes an object, or changes a value in a Secret.
+//   - The API server rejects the new CRDs.
+//   - A step no longer works.
+//
+// The test is a single run named "upgrade", in which no faults are injected. It starts its own full
+// control plane, even if Scenario.ControlPlane is set.
 type Upgrade struct {
-	// Previous runs the previous version. It is required.
+	// Previous runs the previous version of the controller. It is required.
 	Previous Controller
-	// CRDs replaces Scenario.CRDs until the takeover. By default, both versions have the same CRDs.
+	// CRDs is used instead of Scenario.CRDs until the upgrade. By default, both versions use the
+	// same CRDs.
 	CRDs []string
-	// AfterStep is the number of steps that the previous version plays. It must be at least 1.
+	// AfterStep is the number of steps that run against the previous version. It must be between 1
+	// and the number of steps.
 	AfterStep int
 }
 
-// Controller runs a controller until ctx ends. That stands for a crash, and all of its requests fail
-// from then on. Each call has to begin with empty memory, and the calls for different runs are
-// concurrent. The logger of ctx writes to the run's log.
+// Controller is a function that runs the controller under test until ctx is canceled. The sweep
+// cancels ctx to simulate a crash, and all requests of the controller fail from then on. The logger
+// in ctx writes to a log that the report can show.
 //
-// If a Controller returns early in a run with a fault, it is called again, as a kubelet would restart
-// it. A panic in a goroutine that it has started ends the whole test, which a [Program] avoids.
+// Each call must start without any in-memory state from earlier calls. The function is called
+// concurrently for different runs.
+//
+// If the function returns early in a run with a fault, it is called again, just as the kubelet
+// restarts a container. A panic in a goroutine that the controller started terminates the whole
+// test binary. To avoid that, use a [Program].
 type Controller func(ctx context.Context, config *rest.Config) error
 
-// Namespace returns the namespace of a run, given the context of its Controller or Actor.
+// Namespace returns the namespace that the sweep created for the current run. ctx must be the
+// context that was passed to the scenario's Controller or Actor, or be derived from it.
 func Namespace(ctx context.Context) string { return runOf(ctx).scope.namespace }
 
-// Step is one action of a user. It has exactly one of Apply, Patch and Delete.
+// Step is one change that a scenario makes to the cluster, as a person would with kubectl. Exactly
+// one of Apply, Patch and Delete must be set.
 //
-// Each string is YAML, with "---" between objects. $NAMESPACE stands for the namespace of the run,
-// which is also the default. $PORT1, $PORT2 and so on stand for the run's ports, as in a [Program].
+// Each string contains YAML, with "---" between objects. $NAMESPACE is replaced with the namespace
+// of the run, which is also the default namespace of the objects. $PORT1, $PORT2 and so on are
+// replaced with free ports, as described for [Program].
 type Step struct {
-	// Apply holds objects for a server-side apply. If one is being deleted, the step waits for that.
+	// Apply holds objects to write with server-side apply. If one of the objects is being deleted,
+	// the step first waits for the deletion to finish.
 	Apply string
-	// Patch holds JSON merge patches, each with an apiVersion, a kind and a name. A patch with a
-	// status is also sent to the status subresource.
+	// Patch holds JSON merge patches, each with an apiVersion, a kind and a name. A patch that
+	// contains a status is also sent to the status subresource.
 	Patch string
-	// Delete holds the objects to delete. If an object has a name, its other fields do not matter.
-	// An object without a name is a pattern as in Want, and all objects that match it are deleted.
-	// The step fails if an object does not exist, or if nothing matches a pattern.
+	// Delete holds the objects to delete. If an object has a name, its other fields are ignored. An
+	// object without a name is a pattern, as described for Want, and all matching objects are
+	// deleted. The step fails if a named object does not exist, or if nothing matches a pattern.
 	Delete string
-	// Propagation is the policy for Delete. The default is Background.
+	// Propagation is the propagation policy for Delete. The default is Background.
 	Propagation metav1.DeletionPropagation
 
-	// Want holds fields that objects must have after the step. Without a name, any object of the
-	// kind can match. Each item of a list has to match some item, and a null requires a field to be
-	// absent. Give each step a Want, or a scenario that never works is only compared with itself.
+	// Want holds patterns that objects must match after the step. A pattern is a partial object
+	// that contains only the fields to check. If the pattern has no name, any object of its kind
+	// can match. Each list item in the pattern must match some item of the actual list. A null
+	// requires the field to be absent.
+	//
+	// Set Want in every step. Otherwise, a controller that never works passes the test, because its
+	// runs are only compared with each other.
 	Want string
-	// Gone holds objects that must not exist after the step. They are matched as in Delete.
+	// Gone holds objects that must not exist after the step. They are matched in the same way as
+	// the objects in Delete.
 	Gone string
 
-	// NoFaults prevents any fault from beginning in this step. A fault that has begun in the
-	// previous step can still last through it.
+	// NoFaults prevents faults from starting in this step. A fault that started in the previous
+	// step can still last through this step.
 	NoFaults bool
 }
 
-// Objects holds the objects that the steps or the controller of a run have written, as they are at
-// one time. They must not be modified.
+// Objects is a list of Kubernetes objects. In the arguments of Scenario.Invariant, it is a snapshot
+// of the objects that the steps or the controller wrote. The objects must not be modified.
 type Objects []*unstructured.Unstructured
 
-// Get returns the object with a kind and name, or nil.
+// Get returns the object with the given kind and name, or nil if there is none.
 func (objects Objects) Get(kind, name string) *unstructured.Unstructured {
 	for _, o := range objects {
 		if o.GetKind() == kind && o.GetName() == name {

@@ -17,14 +17,15 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/yamlstream"
 )
 
-// parsedStep is a Step with the variables of one run filled in.
+// parsedStep is a Step whose YAML is decoded and whose variables, such as $NAMESPACE, are expanded.
 type parsedStep struct {
 	verb                string // apply, patch or delete
 	objects, want, gone Objects
 	propagation         metav1.DeletionPropagation
 }
 
-// parse validates and decodes a step. expand replaces the variables in its YAML.
+// parse validates the step and decodes its YAML. It calls expand on the YAML first, to replace
+// variables such as $NAMESPACE.
 func (s Step) parse(expand func(string) string) (step parsedStep, err error) {
 	for verb, text := range map[string]string{"apply": s.Apply, "patch": s.Patch, "delete": s.Delete} {
 		if text != "" && step.verb != "" {
@@ -71,12 +72,14 @@ func parseObjects(text string) (objects Objects, _ error) {
 	return objects, nil
 }
 
-// matchesName reports whether an object has the name that a pattern asks for, if it asks for one.
+// matchesName reports whether o has the same name as pattern. A pattern without a name matches
+// every object.
 func matchesName(pattern, o *unstructured.Unstructured) bool {
 	return pattern.GetName() == "" || pattern.GetName() == o.GetName()
 }
 
-// selects reports whether an object of a step's Delete or Gone stands for o.
+// selects reports whether pattern, an entry of Step.Delete or Step.Gone, matches o. If pattern has
+// a name, only the names are compared. Otherwise, o must match every field of pattern.
 func selects(pattern, o *unstructured.Unstructured) bool {
 	if pattern.GetName() != "" {
 		return matchesName(pattern, o)
@@ -84,13 +87,18 @@ func selects(pattern, o *unstructured.Unstructured) bool {
 	return firstMismatch("", pattern.Object, o.Object) == nil
 }
 
-// mismatch is a field in which an object does not match a pattern.
+// mismatch describes a field in which an object differs from an expected pattern.
 type mismatch struct {
-	problem string // This names the field, and never contains a value of the object.
-	value   string
+	// problem names the field, for example ".spec.replicas is". It never contains a value from the
+	// object.
+	problem string
+	// value is the actual value of the field, as JSON.
+	value string
 }
 
-// firstMismatch returns a field of pattern that value lacks or in which it differs, or else nil.
+// firstMismatch compares value with pattern recursively, and returns the first field of pattern
+// that is missing or different in value. It returns nil if value matches. path is the field path of
+// value, and is used in the result.
 func firstMismatch(path string, pattern, value any) *mismatch {
 	switch pattern := pattern.(type) {
 	case map[string]any:
@@ -115,11 +123,12 @@ func firstMismatch(path string, pattern, value any) *mismatch {
 	return nil
 }
 
-// toJSON encodes a value. It does not escape HTML, so that the data of a Secret can be redacted.
+// toJSON encodes value as JSON. It does not escape HTML characters, because escaped Secret data
+// would no longer be recognized and redacted.
 func toJSON(value any) string {
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(value) // it was decoded from JSON
+	_ = encoder.Encode(value) // cannot fail: value was decoded from JSON
 	return strings.TrimSpace(text.String())
 }

@@ -20,9 +20,10 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// Test sweeps a scenario, and fails with a report if there are findings. Each run is a subtest, which
-// go test's -run can select. With -v it shows the progress and the full report, and with -short it
-// skips the test.
+// Test runs the scenario without faults and then once for each fault. If it finds problems, it
+// fails t and prints a report. Each run with a fault or an upgrade is a subtest, so it can be
+// selected with go test -run. With -v, Test shows the progress and the full report. With -short,
+// the test is skipped.
 func Test(t *testing.T, scenario Scenario) {
 	t.Helper()
 	if testing.Short() {
@@ -51,7 +52,8 @@ func Test(t *testing.T, scenario Scenario) {
 	}
 }
 
-// buildTags returns the flag -tags that this test was compiled with, or "".
+// buildTags returns the -tags flag that the test binary was built with, preceded by a space. It
+// returns "" if there were no build tags.
 func buildTags() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, setting := range info.Settings {
@@ -63,24 +65,30 @@ func buildTags() string {
 	return ""
 }
 
-// Options configure [Run]. All fields are optional.
+// Options configures [Run]. All fields are optional.
 type Options struct {
-	// Only selects runs by their names. If it is "upgrade", the baseline runs are skipped too.
+	// Only, if set, limits the sweep to the runs whose names match. If the expression is "upgrade",
+	// the baseline runs are skipped too.
 	Only *regexp.Regexp
-	// Verbose makes the report list everything that it otherwise shortens, such as all the fields
-	// that were not compared.
+	// Verbose makes the report print all lists in full, such as the list of fields that were not
+	// compared. By default, long lists are shortened.
 	Verbose bool
 	// Build allows the sweep to download or compile the binaries of the control plane.
 	Build bool
-	// Progress receives a line for each phase, and at least one line every 20 seconds.
+	// Progress receives a line of text for each phase of the sweep, and at least one line every 20
+	// seconds. By default, the lines are discarded.
 	Progress io.Writer
-	// Repeat returns the command that repeats a run. The report prints it for each cause.
+	// Repeat returns a shell command that repeats the run with the given name. The report prints
+	// the command for each entry of Report.Causes.
 	Repeat func(run string) string
 }
 
-// Run is like [Test], for a program or for a test that expects findings. An error means that the
-// sweep could not be completed, for example because ctx has ended. If some runs had finished by
-// then, Run returns their report as well, which is marked as incomplete.
+// Run is like [Test], but returns the report instead of failing a test. Use it in a command, or in
+// a test that expects findings.
+//
+// Run returns an error if the sweep could not be completed, for example because ctx was canceled.
+// If some runs had already finished, Run also returns a report on them, which is marked as
+// incomplete.
 func Run(ctx context.Context, scenario Scenario, options Options) (*Report, error) {
 	if options.Progress == nil {
 		options.Progress = io.Discard
@@ -98,17 +106,19 @@ func Run(ctx context.Context, scenario Scenario, options Options) (*Report, erro
 	return s.run(ctx)
 }
 
-// selectsOnlyUpgrade reports whether a regular expression is just the name of the upgrade run. The names
-// of the other runs are known only after the baseline runs, which such an expression does not need.
+// selectsOnlyUpgrade reports whether the regular expression is exactly "upgrade", apart from ^ and
+// $. In that case, the sweep can skip the runs without faults. For any other expression, it needs
+// these runs to learn the names that the expression could match.
 func selectsOnlyUpgrade(expression string) bool {
 	return strings.Trim(expression, "^$") == upgradeRunName
 }
 
-// sweep plays the runs of a scenario, and collects their results.
+// sweep executes all runs of a scenario and collects their results.
 type sweep struct {
 	scenario Scenario
 	options  Options
-	// ifSelected calls body if the user wants the run with that name. It is called concurrently.
+	// ifSelected calls body if the run with the given name was selected, for example with -run. It
+	// is called concurrently.
 	ifSelected    func(run string, body func())
 	isOnlyUpgrade bool
 
@@ -145,7 +155,8 @@ func (s *sweep) run(ctx context.Context) (_ *Report, err error) {
 	return newReport(s.results, s.ignore, s.options), err
 }
 
-// sweepUpgrade plays the upgrade on a control plane of its own, because CRDs are cluster-wide.
+// sweepUpgrade executes the upgrade test. It starts a separate control plane, because the test
+// changes CRDs, which would affect all other runs.
 func (s *sweep) sweepUpgrade(ctx context.Context) error {
 	upgrade, crds := s.scenario.Upgrade, s.scenario.CRDs
 	if len(upgrade.CRDs) > 0 {
@@ -174,7 +185,8 @@ func (s *sweep) sweepUpgrade(ctx context.Context) error {
 	return plane.Err()
 }
 
-// sweepFaults plays the baseline runs, and then a run for each fault.
+// sweepFaults runs the scenario several times without faults to get a baseline, and then once for
+// each fault.
 func (s *sweep) sweepFaults(ctx context.Context) (err error) {
 	plane := s.scenario.ControlPlane
 	if plane == nil {
@@ -203,7 +215,8 @@ func (s *sweep) sweepFaults(ctx context.Context) (err error) {
 		if res.hasUnmetWant {
 			return res.findingsError(fmt.Sprintf("step %d does not work even without faults", res.lastStep+1))
 		}
-		if len(res.findings) > 0 { // Every run with a fault would only repeat these findings.
+		// Every run with a fault would only repeat these findings.
+		if len(res.findings) > 0 {
 			s.results.runs = append(s.results.runs, res)
 			return nil
 		}
@@ -228,8 +241,8 @@ func (s *sweep) newRunner(ctx context.Context, plane *controlplane.ControlPlane)
 	return &runner{s.scenario, s.ignore, cluster, existing}, err
 }
 
-// executeBaselines plays the runs without faults. They start in different seconds, so that any value
-// that is derived from the clock varies between them.
+// executeBaselines runs the scenario several times without faults and returns the results. The runs
+// start more than a second apart, so that values derived from the clock differ between them.
 func (s *sweep) executeBaselines(ctx context.Context, runner *runner) ([]*result, error) {
 	s.progress.startPhase("playing the scenario without faults", s.scenario.Baselines)
 	runs, start := make([]*result, s.scenario.Baselines), time.Now()
@@ -242,14 +255,16 @@ func (s *sweep) executeBaselines(ctx context.Context, runner *runner) ([]*result
 	})
 }
 
-// executeFaults plays the selected faults, and adds their results to s.results in the order of listFaults.
+// executeFaults runs the scenario once for each selected fault. It appends the results to
+// s.results, in the order in which listFaults returns the faults.
 func (s *sweep) executeFaults(ctx context.Context, runner *runner, b *baseline) error {
 	steps := s.scenario.Steps
 	for step := range steps {
 		s.progress.out.Print("  ", b.describeWrites(step))
 	}
-	// A fault that lasts into the next step may make the controller skip a part of its step. The
-	// run that skips the step entirely shows what may differ then, even if it is not selected.
+	// A fault that lasts into the next step can make the controller skip part of the current step,
+	// which can legitimately change the result. To learn which fields this affects, the sweep uses
+	// the run that skips the step entirely. That run is executed even if it is not selected.
 	var skipRuns []func() (*result, error)
 	for step := range steps {
 		skipRuns = append(skipRuns, sync.OnceValues(func() (*result, error) { return s.executeFault(ctx, runner, skipFault(step), nil) }))
@@ -286,8 +301,9 @@ func (s *sweep) executeFaults(ctx context.Context, runner *runner, b *baseline) 
 	return nil
 }
 
-// executeFault plays the run for one fault. If the run differs from the baseline before its fault, it
-// has not tested that fault, so it is played again, up to three times in all.
+// executeFault runs the scenario with the fault f and returns the result. If the run differs from
+// the baseline before the fault is injected, the fault was not tested. In that case executeFault
+// retries, for up to three attempts in total. afterSkip is passed to runWithFault.
 func (s *sweep) executeFault(ctx context.Context, runner *runner, f fault, afterSkip map[int]compare.State) (res *result, err error) {
 	for range 3 {
 		if res, err = runner.execute(ctx, f, s.results.baseline, runWithFault(afterSkip)); err != nil || !res.isNondeterministic() {
@@ -300,7 +316,8 @@ func (s *sweep) executeFault(ctx context.Context, runner *runner, f fault, after
 	return res, err
 }
 
-// inParallel calls work for each number below n. The first error cancels all other calls.
+// inParallel calls work for each index from 0 to n-1, with at most Scenario.Parallel concurrent
+// calls. The first error cancels all other calls and is returned.
 func (s *sweep) inParallel(ctx context.Context, n int, work func(context.Context, int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -22,7 +22,8 @@ var plane controlplane.Shared
 
 func TestMain(m *testing.M) { os.Exit(plane.Main(m)) }
 
-// shortTimeout is the timeout for a sweep that has to have findings, and so cannot fail from a false alarm.
+// shortTimeout is the Timeout for sweeps that are expected to have findings. A false finding caused
+// by the short timeout cannot fail such a test.
 const shortTimeout = 6 * time.Second
 
 func TestBugAndTwin(t *testing.T) {
@@ -48,7 +49,8 @@ func testPair(t *testing.T, b bug) {
 	})
 }
 
-// expect checks the text of a report, followed by the text of an error.
+// expect checks that the text of the report, followed by the text of err, contains each string in
+// want.
 func expect(t *testing.T, report *sweep.Report, err error, want ...string) (got string) {
 	t.Helper()
 	if report != nil {
@@ -71,7 +73,8 @@ func toyOf(reconcile func(*toy, *corev1.ConfigMap) error) sweep.Controller {
 	return newToy(func(c *toy) reconcileFunc { return func(spec *corev1.ConfigMap) error { return reconcile(c, spec) } })
 }
 
-// sweepRuns sweeps a scenario on the shared control plane, and plays only the runs that match.
+// sweepRuns sweeps a scenario on the shared control plane. It executes only the runs whose names
+// match the regular expression runs.
 func sweepRuns(t *testing.T, s sweep.Scenario, runs string) (*sweep.Report, error) {
 	t.Helper()
 	s.ControlPlane, s.Timeout, s.Baselines = plane.ForTest(t), shortTimeout, 2
@@ -115,7 +118,7 @@ func TestReportHasNoSecretData(t *testing.T) {
 	}
 }
 
-// These end before the first run with a fault.
+// In these scenarios, the sweep stops before the first run with a fault.
 func TestScenariosThatDoNotWork(t *testing.T) {
 	t.Parallel()
 	idle := toyOf(func(*toy, *corev1.ConfigMap) error { return nil })

@@ -31,10 +31,11 @@ type toy struct {
 	queue      workqueue.TypedRateLimitingInterface[string]
 }
 
-// reconcileFunc gets the cached owner.
+// reconcileFunc reconciles the owner. spec is a copy from the cache.
 type reconcileFunc func(spec *corev1.ConfigMap) error
 
-// newToy calls setUp at each start. The reconcile that this returns is called only while the owner exists.
+// newToy returns a controller that calls setUp each time it starts. The function that setUp returns
+// is called only while the owner exists.
 func newToy(setUp func(*toy) reconcileFunc) sweep.Controller {
 	return func(ctx context.Context, config *rest.Config) error {
 		kube, namespace := kubernetes.NewForConfigOrDie(config), sweep.Namespace(ctx)
@@ -42,7 +43,7 @@ func newToy(setUp func(*toy) reconcileFunc) sweep.Controller {
 		c := &toy{
 			ctx: ctx, namespace: namespace, kube: kube,
 			configMaps: kube.CoreV1().ConfigMaps(namespace), secrets: kube.CoreV1().Secrets(namespace),
-			informers: informers.NewSharedInformerFactory(kube, 0), // of all namespaces, as most controllers have
+			informers: informers.NewSharedInformerFactory(kube, 0), // all namespaces, like most controllers
 			queue:     workqueue.NewTypedRateLimitingQueue(backoff),
 		}
 		c.watch(c.informers.Core().V1().ConfigMaps().Informer())
@@ -72,7 +73,7 @@ func (c *toy) watch(informer cache.SharedIndexInformer) {
 	_, _ = informer.AddEventHandler(handler) // fails only after the informer has stopped
 }
 
-// cachedSpec returns a copy, or nil.
+// cachedSpec returns a copy of the cached owner, or nil if it is not in the cache.
 func (c *toy) cachedSpec() *corev1.ConfigMap {
 	spec, _ := c.informers.Core().V1().ConfigMaps().Lister().ConfigMaps(c.namespace).Get("spec") // the only error is NotFound
 	return spec.DeepCopy()
@@ -124,7 +125,7 @@ func unless(isExpected func(error) bool, err error) error {
 	return err
 }
 
-// spec returns the owner as YAML. data has the fields of a flow mapping.
+// spec returns the owner as YAML. data is the content of its data field, such as "v: '1'".
 func spec(data string) string {
 	return fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {name: spec}, data: {%s}}", data)
 }

@@ -11,33 +11,37 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// trace records what the user, the controller and the fault have done in a run, for the report. It
-// is safe for concurrent use.
+// trace records the steps, the controller's writes and the faults of one run, so that the report
+// can show them in order. It is safe for concurrent use.
 type trace struct {
-	log io.Writer // The headings are also written here, to divide the controller's log.
+	// log is the controller's log. Each heading is also written to it as a separator.
+	log io.Writer
 
 	mu       sync.Mutex
 	sections []section
 }
 
-// section holds the controller's actions that follow a step or a fault.
+// section is one part of a trace. It has a heading that names a step or a fault, followed by the
+// actions that the controller took next.
 type section struct {
-	heading string // This is empty for the actions before the first step.
+	heading string // empty for the actions before the first step
 	actions []action
 }
 
-// action is something that the controller has done once, or several times.
+// action is one line of a trace. It describes something that the controller did, such as a write,
+// and counts the repetitions.
 type action struct {
-	text   string   // This holds names, but never a value.
-	paths  []string // The fields that have changed.
-	detail string   // A message, which may contain the data of a Secret.
-	// isFrequent is true for a status update or a rejected request. Those are collapsed with any
-	// equal action in the same section, and all others only with the previous action.
+	text   string   // can contain names, but never values
+	paths  []string // the changed fields
+	detail string   // a message that can contain Secret data
+	// isFrequent is true for status updates and rejected requests. Such an action is merged with
+	// any equal action in the same section. Other actions are merged only with the directly
+	// preceding action.
 	isFrequent bool
 	count      int
 }
 
-// addHeading starts a section.
+// addHeading starts a new section of the trace with the given heading.
 func (t *trace) addHeading(heading string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -51,7 +55,8 @@ func (t *trace) addWrite(w write) {
 	t.add(action{text: w.verb + " " + w.object, paths: w.paths, isFrequent: w.subresource == "status"})
 }
 
-// add appends an action to the current section, or counts it as a repetition.
+// add appends an action to the current section of the trace. If the action repeats an earlier
+// action, add increments the count of the earlier action instead.
 func (t *trace) add(a action) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,7 +77,8 @@ func (t *trace) add(a action) {
 	current.actions = append(current.actions, a)
 }
 
-// lines formats the trace. It passes the quotes through redact, and shortens a long section.
+// lines formats the trace for the report, with at most 20 actions per section. It calls redact on
+// each message that could contain Secret data.
 func (t *trace) lines(redact func(string) string) (lines []string) {
 	const longestSection = 20
 	t.mu.Lock()
@@ -102,10 +108,12 @@ func (a action) describe(redact func(string) string) string {
 	return describeWrite(text, a.paths)
 }
 
-// bookkeepingPath matches the fields that change with almost every update of a status.
+// bookkeepingPath matches the fields that change with almost every status update, such as
+// lastTransitionTime.
 var bookkeepingPath = regexp.MustCompile(`^\.status.*\.(last\w*Time|observedGeneration)$`)
 
-// describeWrite appends the most informative of the changed fields to a text.
+// describeWrite returns text followed by up to three of the changed field paths. It omits status
+// timestamps and observedGeneration, unless no other field changed.
 func describeWrite(text string, paths []string) string {
 	if informative := slices.DeleteFunc(slices.Clone(paths), bookkeepingPath.MatchString); len(informative) > 0 {
 		paths = informative

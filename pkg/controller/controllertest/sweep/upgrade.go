@@ -15,7 +15,8 @@ import (
 // upgradeRunName is the name of the run that tests an upgrade.
 const upgradeRunName = "upgrade"
 
-// runUpgrade returns a function that plays the scenario's Upgrade. plane has the previous CRDs.
+// runUpgrade returns a function for runner.execute that runs the test described by
+// Scenario.Upgrade. The CRDs of the previous version must already be installed in plane.
 func runUpgrade(plane *controlplane.ControlPlane) func(*run, *result) error {
 	return func(r *run, res *result) error {
 		c, upgrade := newChecker(r, res), r.scenario.Upgrade
@@ -23,7 +24,7 @@ func runUpgrade(plane *controlplane.ControlPlane) func(*run, *result) error {
 			return err
 		}
 		if err := runSteps(c, 0, upgrade.AfterStep); err != nil || len(res.findings) > 0 {
-			return err // The caller reports that the previous version has failed.
+			return err // The caller reports that the previous version failed.
 		}
 		if err := r.stopController(); err != nil {
 			return err
@@ -48,7 +49,7 @@ func runUpgrade(plane *controlplane.ControlPlane) func(*run, *result) error {
 		switch {
 		case isControllerError:
 			res.findings = append(res.findings, failure("the new version", "", string(controllerErr)))
-		case r.ctx.Err() != nil: // The sweep itself has failed, or was interrupted.
+		case r.ctx.Err() != nil: // The sweep itself failed or was interrupted.
 			return err
 		case errors.Is(err, errBlocked):
 			res.findings = append(res.findings, failure("the user", err.Error(), ""))
@@ -61,7 +62,9 @@ func runUpgrade(plane *controlplane.ControlPlane) func(*run, *result) error {
 	}
 }
 
-// upgradeController updates the CRDs, starts the new version, and compares the objects at rest.
+// upgradeController updates the CRDs, starts the new version of the controller, and waits until the
+// cluster is idle. It then compares the objects with their state before the upgrade, and records
+// the differences in c.result.
 func upgradeController(c *checker, plane *controlplane.ControlPlane) error {
 	lastRevision, err := c.scope.cluster.currentRevision(c.ctx)
 	if err != nil {
@@ -76,9 +79,10 @@ func upgradeController(c *checker, plane *controlplane.ControlPlane) error {
 	if err := c.startController(c.scenario.Controller); err != nil {
 		return err
 	}
-	// Without a baseline, only a long idle time shows that the takeover is complete: an operator may
-	// wait for seconds between two workloads. The first wait gives a slow takeover more time before
-	// checkStep reports that it never comes to rest.
+	// There is no baseline to compare with, so only a long idle period shows that the upgrade is
+	// complete. For example, an operator can pause for seconds between two workloads. This extra
+	// wait gives a slow upgrade more time before checkStep reports that the controller never
+	// becomes idle.
 	timeout := c.scenario.Timeout
 	if _, err := c.activity.waitFor(c.ctx, func() (bool, error) { return c.activity.isIdleFor(timeout), nil }); err != nil {
 		return err
@@ -99,8 +103,9 @@ func upgradeController(c *checker, plane *controlplane.ControlPlane) error {
 	return nil
 }
 
-// runRemainingSteps plays the steps after the takeover. Unlike other runs, it goes on in spite of
-// a rollout, so that the rollout does not hide a step that no longer works.
+// runRemainingSteps runs the steps that follow the upgrade. It runs them even if the upgrade
+// already caused a finding, such as a rollout, so that broken steps are reported too. It skips them
+// only if a Step.Want or Step.Gone was not met after the upgrade.
 func runRemainingSteps(c *checker) error {
 	if c.result.hasUnmetWant {
 		return nil
