@@ -1,10 +1,11 @@
-// Command sweep tests any controller with a fault at every write, and tests its upgrade, on a control
-// plane of its own:
+// Command sweep tests how a controller handles crashes, failed requests and stale caches. It starts
+// its own control plane, runs a scenario without faults, and then repeats the scenario once for
+// each fault. It can also test an upgrade. The controller can be written in any language.
 //
 //	sweep scenario.yaml
 //
-// docs/sweep.md describes the file. The exit code is 0 without findings, 1 with findings, and 2 if
-// the sweep could not be completed.
+// docs/sweep.md describes the scenario file. The exit code is 0 if there are no findings, 1 if
+// there are findings, and 2 if the sweep could not be completed.
 package main
 
 import (
@@ -22,7 +23,7 @@ import (
 
 const (
 	exitFindings = 1
-	exitFailure  = 2 // as for an invalid flag
+	exitFailure  = 2 // the flag package uses the same code for an invalid flag
 )
 
 func main() {
@@ -44,7 +45,7 @@ func main() {
 	}
 
 	report, err := run(flag.Arg(0), options)
-	if report != nil { // After an error, it covers the runs that had finished.
+	if report != nil { // After an error, the report covers the runs that finished.
 		fmt.Println(report)
 	}
 	if err != nil {
@@ -69,7 +70,7 @@ func run(file string, options sweep.Options) (*sweep.Report, error) {
 
 var plainWord = regexp.MustCompile(`^[\w./-]+$`)
 
-// quote quotes a word for the shell, if that is needed.
+// quote returns word in single quotes if the shell requires that, and otherwise unchanged.
 func quote(word string) string {
 	if plainWord.MatchString(word) {
 		return word

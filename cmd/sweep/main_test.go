@@ -17,7 +17,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// TestMain lets the test binary stand in for the program, and for an operator.
+// TestMain lets the test binary act as the sweep command or as an operator, depending on the
+// environment.
 func TestMain(m *testing.M) {
 	switch {
 	case os.Getenv("RUN_SWEEP") != "":
@@ -35,7 +36,8 @@ const (
 	steps      = "steps: [{apply: " + configMap + "}]\n"
 )
 
-// command returns a sweep of a scenario, and its standard error. Its Dir is also its TMPDIR.
+// command returns a command that sweeps the given scenario, and a buffer that receives its standard
+// error. The command's working directory is also its TMPDIR.
 func command(t *testing.T, scenario string) (*exec.Cmd, *strings.Builder) {
 	cmd, stderr := exec.Command(os.Args[0], "scenario.yaml"), &strings.Builder{}
 	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = t.TempDir(), stderr, controlplane.ChildAttributes()
@@ -101,7 +103,7 @@ func TestInterruptEndsEverything(t *testing.T) {
 	t.Parallel()
 	needFullControlPlane(t)
 	cmd, stderr := command(t, steps+`controller: {command: [sh, -c, 'sleep 600 & echo $PORT1 $PORT2 >started; wait']}`)
-	// Every process inherits this pipe, so it ends only when all of them have.
+	// Every process inherits this pipe, so the reader gets EOF only after all processes exit.
 	alive, inherited, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

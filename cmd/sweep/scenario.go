@@ -17,7 +17,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
 )
 
-// scenarioFile is a sweep.Scenario in YAML. Paths are relative to the file.
+// scenarioFile is the YAML form of a sweep.Scenario. Paths in the file are relative to the file's
+// directory.
 type scenarioFile struct {
 	Controller  program  `json:"controller"`
 	Actor       *program `json:"actor"`
@@ -43,8 +44,8 @@ type program struct {
 	Env     map[string]string `json:"env"`
 }
 
-// step is a sweep.Step. In place of each string of YAML, it has an object, the name of a file, or a
-// list of objects and names.
+// step is the YAML form of a sweep.Step. Each field of type any accepts an inline object, a file
+// name, or a list of objects and file names.
 type step struct {
 	Apply       any                        `json:"apply"`
 	Patch       any                        `json:"patch"`
@@ -97,11 +98,12 @@ func readScenario(path string) (s sweep.Scenario, _ error) {
 	return s, nil
 }
 
-// decodeFile rejects a field that is unknown, or given twice.
+// decodeFile reads and decodes a scenario file. It returns an error for unknown or duplicate
+// fields.
 func decodeFile(path string) (file scenarioFile, _ error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return file, errors.Unwrap(err) // the caller names the file
+		return file, errors.Unwrap(err) // drop the path, because the caller adds it
 	}
 	if data, err = yaml.YAMLToJSONStrict(data); err != nil {
 		return file, err
@@ -113,7 +115,8 @@ func decodeFile(path string) (file scenarioFile, _ error) {
 	return file, err
 }
 
-// find returns a Controller if the program exists.
+// find returns a Controller that runs the program in the directory dir. It returns an error if the
+// command is empty or the binary is not found.
 func (p program) find(dir string) (sweep.Controller, error) {
 	if len(p.Command) == 0 {
 		return nil, errors.New("it is missing: want a list such as [./manager, --leader-elect=false]")
@@ -138,7 +141,7 @@ func (u upgrade) convert(dir string) (_ *sweep.Upgrade, err error) {
 	return converted, nil
 }
 
-// findFiles resolves paths that are relative to dir, and checks that they exist.
+// findFiles resolves the given paths relative to dir. It returns an error if a path does not exist.
 func findFiles(dir string, paths []string) (resolved []string, _ error) {
 	for _, path := range paths {
 		if _, err := os.Stat(resolve(dir, path)); err != nil {
@@ -163,7 +166,8 @@ func (s step) convert(dir string) (sweep.Step, error) {
 	return converted, errors.Join(errs...)
 }
 
-// toYAML returns the documents for an object, the name of a file, or a list of those.
+// toYAML converts a field of a step to YAML documents. value is an inline object, a file name
+// relative to dir, or a list of objects and file names.
 func toYAML(dir string, value any) (string, error) {
 	switch value := value.(type) {
 	case nil:
