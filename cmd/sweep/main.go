@@ -28,13 +28,14 @@ const (
 
 func main() {
 	options := sweep.Options{Build: true, Progress: os.Stderr}
-	flag.Func("run", "play only the runs whose names match this `regexp`, such as upgrade", func(expression string) (err error) {
+	flag.Func("run", "execute only the runs whose names match this `regexp`, such as upgrade", func(expression string) (err error) {
 		options.Only, err = regexp.Compile(expression)
 		return err
 	})
-	flag.BoolVar(&options.Verbose, "v", false, "list everything in the report, such as all fields that were not compared")
+	flag.BoolVar(&options.Verbose, "v", false, "print all lists in the report in full, such as the fields that were not compared")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: sweep [-v] [-run REGEXP] SCENARIO.yaml\n\n"+
+			"Tests a controller by running a scenario once for each fault, such as a crash or a failed request.\n"+
 			"The exit code is 0 without findings, 1 with findings, and 2 if the sweep could not be completed.")
 		flag.PrintDefaults()
 	}

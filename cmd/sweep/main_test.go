@@ -58,19 +58,19 @@ func expectFailure(t *testing.T, err error, stderr *strings.Builder, want string
 
 func TestInvalidScenario(t *testing.T) {
 	for scenario, want := range map[string]string{
-		steps:      "controller.command: it is missing",
+		steps:      "controller.command: missing",
 		controller: "no steps",
 		"controller: {command: [./nothing]}\n" + steps:                                "nothing: no such file",
 		controller + steps + "stepz: []":                                              `unknown field "stepz"`,
 		controller + steps + "settle: 2x":                                             "settle: ",
 		controller + steps + "crds: [none]":                                           "crds: ",
-		controller + steps + "ignore: [status]":                                       `ignore has "status"`,
+		controller + steps + "ignore: [status]":                                       `invalid ignore entry "status"`,
 		controller + steps + "baselines: 1":                                           "baselines is 1",
-		controller + steps + "upgrade: {afterStep: 1}":                                "upgrade.previous.command: it is missing",
+		controller + steps + "upgrade: {afterStep: 1}":                                "upgrade.previous.command: missing",
 		controller + steps + "upgrade: {previous: {command: ['true']}}":               "upgrade.afterStep is 0",
 		controller + steps + "upgrade: {previous: {command: ['true']}, crds: [none]}": "upgrade.crds: ",
 		controller + "steps: [{apply: none.yaml}]":                                    "step 1: open ",
-		controller + "steps: [{want: " + configMap + "}]":                             "step 1: it has no object",
+		controller + "steps: [{want: " + configMap + "}]":                             "step 1: no object",
 		controller + "steps: [{apply: {kind: A}}]":                                    "step 1: apply: document 1 is not an object",
 		controller + "steps: [{apply: {apiVersion: v1, kind: A}}]":                    "no metadata.name",
 		controller + "steps: [{apply: &a " + configMap + ", delete: *a}]":             "more than one of",

@@ -119,7 +119,7 @@ func decodeFile(path string) (file scenarioFile, _ error) {
 // command is empty or the binary is not found.
 func (p program) find(dir string) (sweep.Controller, error) {
 	if len(p.Command) == 0 {
-		return nil, errors.New("it is missing: want a list such as [./manager, --leader-elect=false]")
+		return nil, errors.New("missing: want a list such as [./manager, --leader-elect=false]")
 	}
 	if strings.Contains(p.Command[0], "/") {
 		p.Command[0] = resolve(dir, p.Command[0])

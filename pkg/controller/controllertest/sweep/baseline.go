@@ -38,7 +38,7 @@ func newBaseline(runs []*result, steps int, ignore compare.IgnoreList) (*baselin
 	first := runs[0]
 	b := &baseline{commonRequests: findCommonRequests(runs), secrets: first.secrets}
 	if len(b.writes) == 0 {
-		return nil, first.errorWithTrace(errors.New("the controller has written nothing in any step"))
+		return nil, first.errorWithTrace(errors.New("the controller did not write anything in any step"))
 	}
 	outcomes := make([][]compare.Outcome, len(runs))
 	for i, r := range runs {

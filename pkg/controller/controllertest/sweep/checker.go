@@ -106,7 +106,7 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 	}
 	findings = slices.Concat(findings, latest.findings, unmet)
 	if !isComplete && len(latest.findings)+len(unmet) == 0 {
-		findings = append(findings, failure("the controller", "never comes to rest"+requests.describeLastWrite(), ""))
+		findings = append(findings, failure("the controller", "never becomes idle"+requests.describeLastWrite(), ""))
 	}
 
 	c.beforeStep, c.beforeRestart = history.latest(), nil

@@ -16,7 +16,7 @@ import (
 
 // errBlocked indicates that a step cannot be executed yet, for example because the controller has
 // not created the object that the step patches.
-var errBlocked = errors.New("the step cannot be taken")
+var errBlocked = errors.New("the step cannot be executed")
 
 // stepExecutor executes the steps of a scenario by applying, patching and deleting objects. No
 // faults are injected into its requests.
@@ -167,10 +167,11 @@ func (e *stepExecutor) unmetWants(n int) (unmet []compare.Finding, _ error) {
 		finding := compare.Finding{Kind: compare.Failed, Field: compare.Field{Object: e.normalizer.NameOf(pattern)}}
 		if isWanted := i < len(step.want); !isWanted {
 			if slices.ContainsFunc(objects, func(o *unstructured.Unstructured) bool { return selects(pattern, o) }) {
-				finding.Message = fmt.Sprintf("step %d wants it gone, but it exists", n+1)
+				finding.Message = fmt.Sprintf("still exists, but step %d lists it in gone", n+1)
 			}
 		} else if m := findMismatch(pattern, objects); m != nil {
-			finding.Message, finding.Detail = fmt.Sprintf("step %d wants it, but %s", n+1, m.problem), e.normalizer.Text(m.value)
+			finding.Message = fmt.Sprintf("does not match the want field of step %d: %s", n+1, m.problem)
+			finding.Detail = e.normalizer.Text(m.value)
 		}
 		if finding.Message != "" {
 			unmet = append(unmet, finding)
@@ -182,7 +183,7 @@ func (e *stepExecutor) unmetWants(n int) (unmet []compare.Finding, _ error) {
 // findMismatch returns nil if at least one of the objects matches pattern. Otherwise, it describes
 // how the last object with a matching name differs, or reports that there is no such object.
 func findMismatch(pattern *unstructured.Unstructured, objects Objects) *mismatch {
-	m := &mismatch{problem: "there is none"}
+	m := &mismatch{problem: "the object does not exist"}
 	for _, o := range objects {
 		if !matchesName(pattern, o) {
 			continue

@@ -148,15 +148,15 @@ func (f fault) describe() string {
 	var parts []string
 	switch {
 	case f.start == atUpgrade:
-		parts = append(parts, "the CRDs are updated, and the new version takes over")
+		parts = append(parts, "the CRDs are updated, and the controller is upgraded")
 	case f.start == insteadOfWrite:
 		parts = append(parts, f.write.String()+" fails with status 500, and is not stored")
 	case f.start == insteadOfRead:
 		parts = append(parts, f.read.String()+" fails with status 500")
 	case f.crashes && f.start == afterStep:
-		parts = append(parts, "the controller crashes at rest")
+		parts = append(parts, "the controller crashes while it is idle")
 	case f.crashes && f.start == afterWrite:
-		parts = append(parts, "the controller crashes before it has the response")
+		parts = append(parts, "the controller crashes before it receives the response")
 	case f.crashes:
 		parts = append(parts, "the controller goes down")
 	case f.losesResponse:

@@ -85,7 +85,7 @@ func (i *instance) stop() error {
 	case <-i.done:
 		return nil
 	case <-time.After(time.Minute):
-		return errors.New("the controller has not returned within a minute after its context ended")
+		return errors.New("the controller did not return within a minute after its context was canceled")
 	}
 }
 

@@ -108,11 +108,11 @@ func TestUpgradesThatGoWrong(t *testing.T) {
 		},
 		"the new version exits": {
 			previous, func(context.Context, *rest.Config) error { return errors.New("unknown flag") }, remaining,
-			"the new version: has failed: unknown flag",
+			"the new version: failed: unknown flag",
 		},
 		"the new version ignores an edit": {
 			previous, toyOf(func(*toy, *corev1.ConfigMap) error { return nil }), editSpec,
-			`ConfigMap/copy: step 2 wants it, but .data.v is "1"`,
+			`ConfigMap/copy: does not match the want field of step 2: .data.v is "1"`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -301,7 +301,7 @@ func (r *writeRequest) traceRejection(response *http.Response, status *unstructu
 	rejection.text = "rejected " + r.request.Method + " " + r.normalizer.Name(t.resourceName(), t.namespace, t.name)
 	// Omit the message of a conflict, which is long and always the same.
 	if status.Object["reason"] == "Conflict" {
-		rejection.text += " for a conflict"
+		rejection.text += " because of a conflict"
 	} else {
 		rejection.detail = fmt.Sprint(response.StatusCode, " ", status.Object["message"])
 	}

@@ -108,7 +108,7 @@ func (r *recorder) follow(resource schema.GroupVersionResource, w watch.Interfac
 			w, err = r.relist(resource, latest)
 		}
 		if err != nil {
-			r.fail(fmt.Errorf("the sweep's own watch of %s has ended: %w", resource.GroupResource(), err))
+			r.fail(fmt.Errorf("the sweep's own watch of %s failed: %w", resource.GroupResource(), err))
 			return
 		}
 	}

@@ -52,11 +52,12 @@ func TestMissedEditsAndWhatIsNotCompared(t *testing.T) {
 
 	report, err := sweepRuns(t, s, "^step2-down$")
 
-	got := expect(t, report, err, "Secret/copy .data.url: has another value", "Secret/copy .metadata.annotations.bytes: has another value")
+	got := expect(t, report, err, "Secret/copy .data.url: differs from the expected value",
+		"Secret/copy .metadata.annotations.bytes: differs from the expected value")
 	const end = `Not compared (-v lists everything):
   fields that vary between the baseline runs: Secret/copy .metadata.annotations.hash
-  entries of ignore that matched: ".metadata.annotations.attempt" (1 field)
-  entries of ignore that never matched: "Secret/typo"
+  ignore entries that matched: ".metadata.annotations.attempt" (1 field)
+  ignore entries that never matched: "Secret/typo"
 `
 	if !strings.HasSuffix(got, end) {
 		t.Errorf("want the report to end with\n%s", end)
@@ -82,7 +83,7 @@ func TestTwoBugsThatShareAField(t *testing.T) {
 	expect(t, report, err, "4 of 4 runs have findings", "Cause 2 of 2",
 		"Secret/after-first: exists", "In the run step1-lost-after-create-Secret-first:",
 		"Secret/after-second: exists", "In the run step1-lost-after-create-Secret-second:",
-		"as in an earlier cause: ConfigMap/spec .metadata.annotations.degraded")
+		"also these findings from an earlier cause: ConfigMap/spec .metadata.annotations.degraded")
 }
 
 // The controller picks one of two names. The two baseline runs happen to agree, and the next two
@@ -109,7 +110,7 @@ func TestDifferenceBeforeTheFaultIsNondeterminism(t *testing.T) {
 	report, err := sweepRuns(t, s, "^step(1-down|2-restart)$")
 
 	got := expect(t, report, err, "0 of 2 runs have findings", "Nondeterminism: ", "Secret/worker-b: exists, but is not expected",
-		"runs that have ended early because of nondeterminism: step1-down\n")
+		"runs that ended early because of nondeterminism: step1-down\n")
 	if strings.Contains(got, "error: ") {
 		t.Error("got an error, want none, because the second attempt of step2-restart has tested its fault")
 	}
@@ -129,7 +130,7 @@ func TestUnmetWantBeforeTheFaultIsAFinding(t *testing.T) {
 
 	report, err := sweepRuns(t, sweep.Scenario{Controller: controller, Steps: steps}, "^step2-down$")
 
-	expect(t, report, err, "1 of 1 runs have findings", "Secret/*: step 1 wants it, but there is none")
+	expect(t, report, err, "1 of 1 runs have findings", "Secret/*: does not match the want field of step 1: the object does not exist")
 }
 
 func TestDeletionOfACollectionIsCounted(t *testing.T) {
@@ -194,7 +195,7 @@ func TestStepDeletesAChildWithAGeneratedName(t *testing.T) {
 	report, err := sweepRuns(t, s, "^step2-crash-after-create-Secret-web$")
 
 	expect(t, report, err, "0 of 1 runs have findings", "step 2: delete Secret/web-*\n    create Secret/web-*",
-		"Not compared: only current times")
+		"Everything was compared except current times")
 }
 
 // One step edits two objects. A controller whose watch is late may see the first edit alone, and
@@ -231,5 +232,5 @@ func TestPortsAreTheSameWithinARun(t *testing.T) {
 
 	report, err := sweepRuns(t, s, "restart")
 
-	expect(t, report, err, "0 of 1 runs have findings", "Not compared: only current times")
+	expect(t, report, err, "0 of 1 runs have findings", "Everything was compared except current times")
 }

@@ -63,7 +63,7 @@ func (s scope) checkWrite(key objectKey) error {
 	case target{objectKey: key}.isLease():
 		return errors.New("all runs would share this Lease: turn leader election off, or move it to $NAMESPACE")
 	}
-	return errors.New("that is outside the namespace of the run: use $NAMESPACE, or set clusterWide")
+	return errors.New("the object is outside the namespace of the run: use $NAMESPACE, or set clusterWide")
 }
 
 // forward sends the request to next. Unless the scope is cluster-wide, it first restricts a list or
@@ -91,7 +91,7 @@ func timeoutResponse() *http.Response {
 // internalErrorResponse returns a response with status 500. The response has no Retry-After header,
 // so client-go does not retry automatically.
 func internalErrorResponse() *http.Response {
-	return errorResponse(apierrors.NewInternalError(errors.New("the sweep has failed this request")))
+	return errorResponse(apierrors.NewInternalError(errors.New("the sweep injected this error")))
 }
 
 func errorResponse(err *apierrors.StatusError) *http.Response {

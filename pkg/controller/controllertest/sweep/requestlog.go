@@ -184,5 +184,5 @@ func (r requests) describeLastWrite() string {
 		return ""
 	}
 	last := r.writes[len(r.writes)-1]
-	return fmt.Sprint("; its last write is ", describeWrite(last.verb+" "+last.object, last.paths))
+	return fmt.Sprint("; last write: ", describeWrite(last.verb+" "+last.object, last.paths))
 }

@@ -236,8 +236,8 @@ func (r *run) startController(controller Controller) (err error) {
 	// If a fault was already injected, a failed start is not an error. The state check reports it
 	// as a finding.
 	if err == nil && r.requests.snapshot().listed.Len() == 0 && !r.injector.is(injected) {
-		return controllerError("has not listed or watched anything: " +
-			"let it use the given configuration, or raise timeout if it starts slowly")
+		return controllerError("did not list or watch anything: " +
+			"make sure that it uses the provided kubeconfig or rest.Config, or increase timeout if it starts slowly")
 	}
 	return err
 }
@@ -258,9 +258,9 @@ func (r *run) onExit(err error) {
 
 func describeExit(err error) string {
 	if err == nil {
-		return "has ended by itself"
+		return "exited unexpectedly"
 	}
-	return "has failed: " + err.Error()
+	return "failed: " + err.Error()
 }
 
 // stopController simulates a crash of the controller and waits until the controller returns. It

@@ -55,7 +55,7 @@ func runWithFault(afterSkip map[int]compare.State) func(*run, *result) error {
 		err := withFault.runAllSteps()
 		// The same step succeeded in the baseline runs, so this is a finding.
 		if errors.Is(err, errBlocked) {
-			blocked := compare.Finding{Kind: compare.StepBlocked, Field: compare.Field{Object: "the user"}, Message: err.Error()}
+			blocked := compare.Finding{Kind: compare.StepBlocked, Field: compare.Field{Object: "the scenario"}, Message: err.Error()}
 			res.findings = append(res.findings, blocked)
 			return nil
 		}

@@ -182,11 +182,11 @@ func (s Scenario) validate() error {
 	case s.Settle < 0 || s.Timeout < 0 || s.Parallel < 0:
 		return errors.New("settle, timeout and parallel must not be negative")
 	case s.Baselines < 0 || s.Baselines == 1:
-		return fmt.Errorf("baselines is %d: it takes at least 2 to tell which fields vary without faults", s.Baselines)
+		return fmt.Errorf("baselines is %d: at least 2 runs are needed to detect which fields vary without faults", s.Baselines)
 	case s.Upgrade != nil && s.Upgrade.Previous == nil:
-		return errors.New("the upgrade has no previous controller")
+		return errors.New("upgrade.previous is required")
 	case s.Upgrade != nil && (s.Upgrade.AfterStep < 1 || s.Upgrade.AfterStep > len(s.Steps)):
-		return fmt.Errorf("upgrade.afterStep is %d: want the last step that the previous version plays, from 1 to %d",
+		return fmt.Errorf("upgrade.afterStep is %d: want the number of steps to run before the upgrade, from 1 to %d",
 			s.Upgrade.AfterStep, len(s.Steps))
 	}
 	for i, step := range s.Steps {

@@ -29,7 +29,7 @@ type parsedStep struct {
 func (s Step) parse(expand func(string) string) (step parsedStep, err error) {
 	for verb, text := range map[string]string{"apply": s.Apply, "patch": s.Patch, "delete": s.Delete} {
 		if text != "" && step.verb != "" {
-			return step, errors.New("it has more than one of apply, patch and delete: make a step of each")
+			return step, errors.New("more than one of apply, patch and delete is set: use a separate step for each")
 		}
 		if text != "" {
 			step.verb = verb
@@ -47,11 +47,11 @@ func (s Step) parse(expand func(string) string) (step parsedStep, err error) {
 	step.propagation = cmp.Or(s.Propagation, metav1.DeletePropagationBackground)
 	switch {
 	case len(step.objects) == 0:
-		return step, errors.New("it has no object to apply, patch or delete")
+		return step, errors.New("no object to apply, patch or delete")
 	case s.Delete == "" && slices.ContainsFunc(step.objects, func(o *unstructured.Unstructured) bool { return o.GetName() == "" }):
 		return step, fmt.Errorf("%s: an object has no metadata.name", step.verb)
 	case s.Propagation != "" && s.Delete == "":
-		return step, errors.New("propagation is only for delete")
+		return step, errors.New("propagation can only be set together with delete")
 	case !slices.Contains([]string{"Background", "Foreground", "Orphan"}, string(step.propagation)):
 		return step, fmt.Errorf("propagation is %q: want Background, Foreground or Orphan", s.Propagation)
 	}
@@ -112,7 +112,7 @@ func firstMismatch(path string, pattern, value any) *mismatch {
 		items, _ := value.([]any)
 		for i, wanted := range pattern {
 			if !slices.ContainsFunc(items, func(item any) bool { return firstMismatch(path, wanted, item) == nil }) {
-				return &mismatch{fmt.Sprintf("%s lacks item %d: it is", path, i+1), toJSON(items)}
+				return &mismatch{fmt.Sprintf("%s has no match for expected item %d, and is", path, i+1), toJSON(items)}
 			}
 		}
 	default:

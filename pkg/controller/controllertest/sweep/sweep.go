@@ -172,7 +172,7 @@ func (s *sweep) sweepUpgrade(ctx context.Context) error {
 		return err
 	}
 
-	s.progress.startPhase("playing the upgrade", 1)
+	s.progress.startPhase("testing the upgrade", 1)
 	defer s.progress.left.Add(-1)
 	res, err := runner.execute(ctx, fault{name: upgradeRunName, step: upgrade.AfterStep - 1, start: atUpgrade}, nil, runUpgrade(plane))
 	if err == nil && !res.wasInjected {
@@ -244,7 +244,7 @@ func (s *sweep) newRunner(ctx context.Context, plane *controlplane.ControlPlane)
 // executeBaselines runs the scenario several times without faults and returns the results. The runs
 // start more than a second apart, so that values derived from the clock differ between them.
 func (s *sweep) executeBaselines(ctx context.Context, runner *runner) ([]*result, error) {
-	s.progress.startPhase("playing the scenario without faults", s.scenario.Baselines)
+	s.progress.startPhase("running the scenario without faults", s.scenario.Baselines)
 	runs, start := make([]*result, s.scenario.Baselines), time.Now()
 	return runs, s.inParallel(ctx, len(runs), func(ctx context.Context, i int) (err error) {
 		if err := sleep(ctx, time.Until(start.Add(time.Duration(i)*1100*time.Millisecond))); err != nil {
@@ -281,7 +281,7 @@ func (s *sweep) executeFaults(ctx context.Context, runner *runner, b *baseline) 
 	}
 
 	faults := listFaults(steps, b.commonRequests)
-	s.progress.startPhase("playing it with faults", len(faults))
+	s.progress.startPhase("running the scenario with faults", len(faults))
 	runs := make([]*result, len(faults))
 	err := s.inParallel(ctx, len(faults), func(ctx context.Context, i int) (err error) {
 		s.ifSelected(faults[i].name, func() { runs[i], err = execute(ctx, faults[i]) })
@@ -293,10 +293,11 @@ func (s *sweep) executeFaults(ctx context.Context, runner *runner, b *baseline) 
 	case err != nil:
 		return err
 	case len(s.results.runs) == 0:
-		return fmt.Errorf("none of the %d runs is selected: a request that the controller does not always send has no run", len(faults))
+		return fmt.Errorf("none of the %d runs matches the selection: "+
+			"runs exist only for requests that the controller sends in every baseline run", len(faults))
 	case len(runs) > 0 && !slices.ContainsFunc(runs, func(res *result) bool { return !s.results.endedEarly(res) }):
-		return errors.New("every run has ended early because of nondeterminism: " +
-			"check that no run leaves anything behind for the next, or ignore what differs")
+		return errors.New("every run ended early because of nondeterminism: " +
+			"check that runs leave no state behind for later runs, or add the differing fields to ignore")
 	}
 	return nil
 }

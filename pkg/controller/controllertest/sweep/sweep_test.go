@@ -91,7 +91,7 @@ func TestOneEntryForEachCause(t *testing.T) {
 	expect(t, report, err, "Cause 1 of 1", ": repeat "+b.run+"\n", "Also in: step1-lost-after-create-Secret-token", `
   step 1: apply ConfigMap/spec
     create Secret/token-*
-  FAULT: the controller crashes before it has the response
+  FAULT: the controller crashes before it receives the response
   FAULT: the controller starts again
     create Secret/token-*
     update ConfigMap/spec: .metadata.annotations.issued
@@ -130,20 +130,20 @@ func TestScenariosThatDoNotWork(t *testing.T) {
 	}{
 		"unmet want": {
 			sweep.Scenario{Controller: works, Steps: []sweep.Step{{Apply: spec(""), Want: "{apiVersion: v1, kind: Secret, type: tls}"}}},
-			`error: step 1 does not work even without faults: Secret/*: step 1 wants it, but .type is "Opaque"`,
+			`error: step 1 does not work even without faults: Secret/*: does not match the want field of step 1: .type is "Opaque"`,
 		},
 		"nothing to delete": {
 			sweep.Scenario{Controller: works, Steps: []sweep.Step{{Delete: "{apiVersion: v1, kind: Secret}"}}},
-			"error: step 1: the step cannot be taken: no Secret matches",
+			"error: step 1: the step cannot be executed: no Secret matches",
 		},
-		"no writes": {sweep.Scenario{Controller: idle, Steps: create}, "error: the controller has written nothing"},
+		"no writes": {sweep.Scenario{Controller: idle, Steps: create}, "error: the controller did not write anything"},
 		"unknown kind": {
 			sweep.Scenario{Controller: idle, Steps: []sweep.Step{{Apply: "{apiVersion: a.b/v1, kind: Foo, metadata: {name: a}}"}}},
 			"add its CRD",
 		},
 		"controller fails": {
 			sweep.Scenario{Controller: func(context.Context, *rest.Config) error { return errors.New("no license") }, Steps: create},
-			"error: the controller has failed: no license",
+			"error: the controller failed: no license",
 		},
 		"another namespace": {
 			sweep.Scenario{Steps: create, Controller: toyOf(func(c *toy, _ *corev1.ConfigMap) error {
@@ -157,7 +157,7 @@ func TestScenariosThatDoNotWork(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 				return c.annotate(spec, "seen", now())
 			})},
-			"the controller: never comes to rest; its last write is update ConfigMap/spec: .metadata.annotations.seen",
+			"the controller: never becomes idle; last write: update ConfigMap/spec: .metadata.annotations.seen",
 		},
 		"invariant": {
 			sweep.Scenario{Controller: works, Steps: create, Invariant: func(before, after sweep.Objects) error {

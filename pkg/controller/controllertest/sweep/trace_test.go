@@ -19,7 +19,7 @@ func TestTraceCollapsesRepeatedLines(t *testing.T) {
 	add("create", "Pod/a-*", "")
 	for range 30 {
 		add("update", "Foo/a", "status", ".status.conditions[Ready].lastTransitionTime", ".status.observedGeneration")
-		tr.add(action{text: "rejected PUT foos/a for a conflict", isFrequent: true})
+		tr.add(action{text: "rejected PUT foos/a because of a conflict", isFrequent: true})
 	}
 	add("update", "Foo/a", "status", ".status.conditions[Ready].lastTransitionTime", ".status.conditions[Ready].status")
 	add("delete", "Pod/a-*", "")
@@ -31,7 +31,7 @@ func TestTraceCollapsesRepeatedLines(t *testing.T) {
 		"step 1",
 		"  create Pod/a-* (2 times)",
 		"  update Foo/a (31 times): .status.conditions[Ready].status",
-		"  rejected PUT foos/a for a conflict (30 times)",
+		"  rejected PUT foos/a because of a conflict (30 times)",
 		"  delete Pod/a-*",
 		"  create Pod/a-*",
 		"FAULT: a crash",

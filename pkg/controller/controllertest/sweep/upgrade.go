@@ -52,7 +52,7 @@ func runUpgrade(plane *controlplane.ControlPlane) func(*run, *result) error {
 		case r.ctx.Err() != nil: // The sweep itself failed or was interrupted.
 			return err
 		case errors.Is(err, errBlocked):
-			res.findings = append(res.findings, failure("the user", err.Error(), ""))
+			res.findings = append(res.findings, failure("the scenario", err.Error(), ""))
 		case isRejection, meta.IsNoMatchError(err):
 			res.findings = append(res.findings, failure("the API server", "rejects", err.Error()))
 		default:

@@ -109,6 +109,6 @@ func TestUpgradeBugAndTwin(t *testing.T) {
 		report, err := upgrade(t, false)
 		expect(t, report, err, "0 of 1 runs have findings",
 			"which are not findings:\n  Secret/password .metadata.labels.version: has changed",
-			"steps after the upgrade that have no want or gone: 3")
+			"steps after the upgrade that set neither want nor gone: 3")
 	})
 }

@@ -57,8 +57,9 @@ func (b *Baseline) learnDifferences(first, other State, ignore IgnoreList) error
 	var onlyInFirst, onlyInOther []Field
 	for _, f := range differingFields(first, other) {
 		if f.Path == "" && !ignore.Matches(f) {
-			return fmt.Errorf("one baseline run has %d of %s and another has %d: "+
-				"if the step takes longer, give it a want or raise settle, or else ignore the object", len(first[f]), f, len(other[f]))
+			return fmt.Errorf("the number of %s objects is %d in one baseline run and %d in another: "+
+				"if the step needs more time, set its want field or increase settle; otherwise, add the object to ignore",
+				f, len(first[f]), len(other[f]))
 		}
 		b.varying.Insert(f)
 		if len(first[f]) != len(other[f]) {

@@ -132,7 +132,7 @@ func TestSecretWithTheNamespaceIsCompared(t *testing.T) {
 
 	got := describeAll(append(b.CompareState(0, stateOf(3, "new")), b.CompareState(0, stateOf(4, "old"))...))
 
-	if diff := cmp.Diff([]string{"Secret/a .data.url: has another value than expected"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"Secret/a .data.url: differs from the expected value"}, got); diff != "" {
 		t.Errorf("a run with the right value and one with the old value (-want +got):\n%s", diff)
 	}
 }
@@ -145,7 +145,7 @@ func TestRandomFieldsAreListedAndMustSurviveARestart(t *testing.T) {
 		t.Errorf("the fields that are not compared (-want +got):\n%s", diff)
 	}
 	got := b.CompareRestart(newTestRun(t, 4).state(manifest), newTestRun(t, 5).state(manifest))
-	if diff := cmp.Diff([]string{"Foo/a .spec.password: has changed with the restart"}, describeAll(got)); diff != "" {
+	if diff := cmp.Diff([]string{"Foo/a .spec.password: changed when the controller restarted"}, describeAll(got)); diff != "" {
 		t.Errorf("after a restart (-want +got):\n%s", diff)
 	}
 }
@@ -157,7 +157,7 @@ func TestBaselineRunsMustHaveTheSameObjects(t *testing.T) {
 	_, err := NewBaseline(runs, nil)
 	_, errIfIgnored := NewBaseline(runs, ignore)
 
-	if err == nil || !strings.Contains(err.Error(), "after step 1: one baseline run has 1 of Foo/a") || errIfIgnored != nil {
+	if err == nil || !strings.Contains(err.Error(), "after step 1: the number of Foo/a objects is 1 in one") || errIfIgnored != nil {
 		t.Errorf("got %v, and %v if the object is ignored, want an error that names it, and nil", err, errIfIgnored)
 	}
 }
@@ -205,7 +205,7 @@ func TestFilterSkippedStep(t *testing.T) {
 			got = append(got, f.Field.String())
 		}
 		if diff := cmp.Diff(test.want, got); diff != "" || len(kept)+len(causedBySkip) != len(findings) {
-			t.Errorf("%s: got %q excused, and the findings (-want +got):\n%s", test.reason, causedBySkip, diff)
+			t.Errorf("%s: got %q as caused by the skipped step, and the findings (-want +got):\n%s", test.reason, causedBySkip, diff)
 		}
 	}
 }

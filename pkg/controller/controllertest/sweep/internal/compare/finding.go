@@ -63,11 +63,11 @@ func (f Finding) describeProblem(redact func(string) string) string {
 	case Failed, StepBlocked:
 		return strings.TrimSpace(f.Message + " " + redact(f.Detail))
 	case ChangedByRestart:
-		return "has changed with the restart"
+		return "changed when the controller restarted"
 	case DeletedByUpgrade:
-		return "the upgrade has deleted the object"
+		return "the upgrade deleted the object"
 	case RecreatedByUpgrade:
-		return "the upgrade has deleted the object and created it again"
+		return "the upgrade deleted the object and created it again"
 	case RolledOutByUpgrade:
 		return describeChange(want, got) + ", which rolls out the pods"
 	case ChangedByUpgrade:
@@ -85,7 +85,7 @@ func (f Finding) describeProblem(redact func(string) string) string {
 	case f.Path == "":
 		return fmt.Sprintf("%d exist, expected %d", len(f.Got), len(f.Want))
 	case got == want: // The values differ only in a redacted part.
-		return "has another value than expected"
+		return "differs from the expected value"
 	}
 	return fmt.Sprintf("got %s, expected %s", got, want)
 }

@@ -28,7 +28,7 @@ func ParseIgnoreList(entries []string) (list IgnoreList, _ error) {
 		case strings.HasPrefix(entry, "."), strings.HasPrefix(entry, "("):
 			expression = `\S+ ` + expression + endOfField
 		case !strings.Contains(object, "/"):
-			return nil, fmt.Errorf("ignore has %q: want Kind/name, .path or both, as in \"Foo/* .status.attempts\"", entry)
+			return nil, fmt.Errorf("invalid ignore entry %q: want Kind/name, .path or both, as in \"Foo/* .status.attempts\"", entry)
 		case hasPath:
 			expression += endOfField
 		default:

@@ -52,15 +52,15 @@ func TestCompareUpgrade(t *testing.T) {
 			reason: "a new key of a Secret", before: secret("pin: MQ=="), after: secret("pin: MQ==, more: Mg=="),
 			wantOther: []string{"Secret/a .data.more: has changed from none to <hidden>"},
 		},
-		{reason: "a deleted object", before: pod("$UID1", "a"), want: []string{"Pod/a (deletions): the upgrade has deleted the object"}},
+		{reason: "a deleted object", before: pod("$UID1", "a"), want: []string{"Pod/a (deletions): the upgrade deleted the object"}},
 		{
 			reason: "an object that is still being deleted", before: pod("$UID1", "a"),
 			after: "kind: Pod, metadata: {name: a, uid: $UID1, deletionTimestamp: '$NOW'}",
-			want:  []string{"Pod/a (deletions): the upgrade has deleted the object"},
+			want:  []string{"Pod/a (deletions): the upgrade deleted the object"},
 		},
 		{
 			reason: "a recreated object", before: pod("$UID1", "a"), after: pod("$UID2", "b"),
-			want:      []string{"Pod/a (deletions): the upgrade has deleted the object and created it again"},
+			want:      []string{"Pod/a (deletions): the upgrade deleted the object and created it again"},
 			wantOther: []string{`Pod/a .image: has changed from "a" to "b"`},
 		},
 		{reason: "a new object", after: pod("$UID1", "a"), wantOther: []string{"Pod/a: was created"}},
