@@ -39,8 +39,8 @@ type crdVersion struct {
 	} `json:"schema"`
 }
 
-// identify returns the struct type of object, and its kind. The group and the version are empty unless object has them.
-func identify(object runtime.Object) (reflect.Type, schema.GroupVersionKind, error) {
+// typeAndKind returns the struct type of object, and its kind. The group and the version are empty unless object has them.
+func typeAndKind(object runtime.Object) (reflect.Type, schema.GroupVersionKind, error) {
 	value := reflect.ValueOf(object)
 	if _, untyped := object.(runtime.Unstructured); untyped || value.Kind() != reflect.Pointer || value.IsNil() {
 		return nil, schema.GroupVersionKind{}, errors.New("pass a pointer to the resource's own Go type, such as &v1.Backup{}")

@@ -14,31 +14,31 @@ import (
 
 // field is a place in an object, with its schema.
 type field struct {
-	path      string // empty for the object itself
-	schema    *spec.Schema
-	place     func(value any) any // returns a whole object that has the value here
-	maxValues float64             // how many values one object can have here; infinite in a list or map without a bound
+	path       string // empty for the object itself
+	schema     *spec.Schema
+	objectWith func(value any) any // returns a whole object that has the value here
+	maxValues  float64             // how many values one object can have here; infinite in a list or map without a bound
 
-	goType       reflect.Type // never a pointer; nil if the Go type has no such field
-	embedded     embedding    // the type of Kubernetes that the field is inside of, if any
-	inConditions bool         // whether it is in a list of metav1.Condition, which a marker on the list can reach
+	goType       reflect.Type   // never a pointer; nil if the Go type has no such field
+	enclosing    kubernetesType // the type of Kubernetes that the field is inside of, if any
+	inConditions bool           // whether it is in a list of metav1.Condition, which a marker on the list can reach
 
-	rules     []string // the CEL rules about this field, written with it as self
-	above     []string // the CEL rules of its ancestors
-	mayRefuse bool     // whether a rule that we cannot evaluate may be about this field
+	rules          []string // the CEL rules about this field, written with it as self
+	ancestorRules  []string // the CEL rules of its ancestors
+	hasUnknownRule bool     // whether a rule that we cannot evaluate may be about this field
 }
 
 // child returns a field below f. wrap makes a value of f from a value of the child.
 func (f field) child(path string, s *spec.Schema, goType reflect.Type, wrap func(any) any) field {
 	c := field{
 		path: path, schema: s, maxValues: f.maxValues,
-		goType: goType, embedded: f.embedded, inConditions: f.inConditions,
-		rules: rulesOf(s), above: slices.Concat(f.above, f.rules),
+		goType: goType, enclosing: f.enclosing, inConditions: f.inConditions,
+		rules: rulesOf(s), ancestorRules: slices.Concat(f.ancestorRules, f.rules),
 	}
-	c.place = func(value any) any { return f.place(wrap(value)) }
-	c.mayRefuse = slices.ContainsFunc(c.rules, func(rule string) bool { return !isSuggested(rule) })
+	c.objectWith = func(value any) any { return f.objectWith(wrap(value)) }
+	c.hasUnknownRule = slices.ContainsFunc(c.rules, func(rule string) bool { return !isSuggestedRule(rule) })
 	if !f.inConditions {
-		c.embedded = c.embedded.enter(f.goType, f.path)
+		c.enclosing = c.enclosing.outermost(f.goType, f.path)
 	}
 	return c
 }
@@ -47,16 +47,16 @@ func (f field) child(path string, s *spec.Schema, goType reflect.Type, wrap func
 func (f field) property(name string, siblings map[string]any) field {
 	s := f.schema.Properties[name]
 	goType, inlined := propertyType(f.goType, name)
-	c := f.child(strings.TrimPrefix(f.path+"."+name, "."), &s, goType, func(value any) any { return with(siblings, name, value) })
-	c.embedded = c.embedded.enter(inlined, c.path) // not f.path, whose entry would also cover the fields that are not inlined
+	c := f.child(strings.TrimPrefix(f.path+"."+name, "."), &s, goType, func(value any) any { return withProperty(siblings, name, value) })
+	c.enclosing = c.enclosing.outermost(inlined, c.path) // not f.path, whose entry would also cover the fields that are not inlined
 	for _, rule := range f.rules {
 		if strings.Contains(rule, "self."+name) {
 			c.rules = append(c.rules, strings.ReplaceAll(rule, "self."+name, "self"))
 		}
 	}
-	for _, rule := range c.above {
-		if namesProperty(rule, name) && !isSuggested(strings.ReplaceAll(rule, "self."+name, "self")) {
-			c.mayRefuse = true
+	for _, rule := range c.ancestorRules {
+		if namesProperty(rule, name) && !isSuggestedRule(strings.ReplaceAll(rule, "self."+name, "self")) {
+			c.hasUnknownRule = true
 		}
 	}
 	return c
@@ -87,7 +87,7 @@ func (f field) element() (field, bool) {
 	default:
 		return field{}, false
 	}
-	c.mayRefuse = c.mayRefuse || f.mayRefuse
+	c.hasUnknownRule = c.hasUnknownRule || f.hasUnknownRule
 	return c, true
 }
 
@@ -99,15 +99,15 @@ func boundOf(limit *int64) float64 {
 }
 
 // isResource reports whether the API server itself validates apiVersion, kind and metadata of the field.
-func (f field) isResource() bool { return f.path == "" || has(f.schema, embeddedResource) }
+func (f field) isResource() bool { return f.path == "" || hasExtension(f.schema, embeddedResource) }
 
-// isBuiltIn reports whether a property of f is one that the API server itself validates.
-func (f field) isBuiltIn(name string) bool {
+// isMetaField reports whether a property of f is one that the API server itself validates.
+func (f field) isMetaField(name string) bool {
 	return f.isResource() && (name == "apiVersion" || name == "kind" || name == "metadata")
 }
 
-// with returns a copy of object that has one more property.
-func with(object map[string]any, name string, value any) map[string]any {
+// withProperty returns a copy of object that has one more property.
+func withProperty(object map[string]any, name string, value any) map[string]any {
 	result := map[string]any{}
 	maps.Copy(result, object)
 	result[name] = value

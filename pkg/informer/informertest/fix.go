@@ -25,12 +25,12 @@ const (
 )
 
 func newFinding(f field, value, valid any, err error) finding {
-	goType := refusingType(err)
-	reason := rawOf(f.place(value)).Describe(err).Reason
+	goType := failedType(err)
+	reason := rawOf(f.objectWith(value)).Describe(err).Reason
 	if goType != nil && !strings.Contains(reason, goType.String()) {
 		reason += fmt.Sprintf(" (%v)", goType)
 	}
-	lines := fix(f, value, goType)
+	lines := suggestFix(f, value, goType)
 	switch {
 	case slices.ContainsFunc(lines, f.isTooCostly):
 		lines = []string{fmt.Sprintf("limit the lists and maps around it to %d values in all, with %sMaxItems or MaxProperties, "+
@@ -39,9 +39,9 @@ func newFinding(f field, value, valid any, err error) finding {
 		lines = append(lines, "(on a named type for the elements, or in a list as "+marker+"items:...)")
 	}
 	return finding{
-		field: cmp.Or(f.path, "."), embedded: f.embedded,
-		value: value, oddity: oddityOf(f.schema, value), reason: reason, fix: lines,
-		unconfirmed: f.mayRefuse, valid: valid, place: f.place,
+		field: cmp.Or(f.path, "."), enclosing: f.enclosing,
+		value: value, whyImprobable: whyImprobable(f.schema, value), reason: reason, fix: lines,
+		unconfirmed: f.hasUnknownRule, valid: valid, objectWith: f.objectWith,
 	}
 }
 
@@ -58,8 +58,8 @@ func (f field) isTooCostly(line string) bool {
 	return strings.Contains(line, "XValidation") && f.maxValues > maxValuesForRule
 }
 
-// refusingType returns the Go type that has failed to decode a value, or nil if err does not say, as after a panic.
-func refusingType(err error) reflect.Type {
+// failedType returns the Go type that has failed to decode a value, or nil if err does not say, as after a panic.
+func failedType(err error) reflect.Type {
 	semantic, ok := errors.AsType[*json.SemanticError](err)
 	if !ok || semantic.GoType == nil {
 		return nil
@@ -70,8 +70,8 @@ func refusingType(err error) reflect.Type {
 	return semantic.GoType
 }
 
-// fix returns the markers that refuse a value which goType cannot decode, or a sentence if no marker would do.
-func fix(f field, value any, goType reflect.Type) []string {
+// suggestFix returns the markers that refuse a value which goType cannot decode, or a sentence if no marker would do.
+func suggestFix(f field, value any, goType reflect.Type) []string {
 	s := f.schema
 	_, isList := value.([]any)
 	_, isObject := value.(map[string]any)
@@ -80,7 +80,7 @@ func fix(f field, value any, goType reflect.Type) []string {
 		return []string{"remove +nullable, or make the Go field a pointer"}
 	case len(s.Enum) > 0:
 		return []string{fmt.Sprintf("remove %s from %sEnum", toJSON(value), marker)}
-	case has(s, preserveUnknown) && !has(s, intOrString):
+	case hasExtension(s, preserveUnknown) && !hasExtension(s, intOrString):
 		return []string{"remove +kubebuilder:pruning:PreserveUnknownFields and " + marker + "Schemaless, " +
 			"or make the Go field a runtime.RawExtension and decode it in Reconcile"}
 	case goType == reflect.TypeFor[metav1.Time]() && f.inConditions:
@@ -89,11 +89,11 @@ func fix(f field, value any, goType reflect.Type) []string {
 		return []string{fmt.Sprintf(`%sitems:XValidation:rule=%q,message="lastTransitionTime must be a valid date-time"`, marker, rule),
 			"(on the list of conditions)"}
 	case goType == reflect.TypeFor[metav1.Time]():
-		return markers("Type=string", "Format=date-time", wellFormed("date-time"))
+		return markers("Type=string", "Format=date-time", formatRuleMarker("date-time"))
 	case goType == reflect.TypeFor[metav1.MicroTime]():
-		return markers("Type=string", "Format=date-time", wellFormed("date-time"), "Pattern=`"+microTimePattern+"`")
+		return markers("Type=string", "Format=date-time", formatRuleMarker("date-time"), "Pattern=`"+microTimePattern+"`")
 	case goType == reflect.TypeFor[metav1.Duration]() && s.Format != "":
-		return markers("Type=string", wellFormed(s.Format), "Pattern=`"+durationPattern+"`")
+		return markers("Type=string", formatRuleMarker(s.Format), "Pattern=`"+durationPattern+"`")
 	case goType == reflect.TypeFor[metav1.Duration]():
 		return markers("Type=string", "Pattern=`"+durationPattern+"`")
 	case goType == reflect.TypeFor[resource.Quantity]():
@@ -101,16 +101,16 @@ func fix(f field, value any, goType reflect.Type) []string {
 	case goType == reflect.TypeFor[intstr.IntOrString]():
 		return markers("XIntOrString", fmt.Sprintf(`XValidation:rule=%q,message="must be a string or fit 32 bits"`, int32Rule))
 	case isList && s.Format != "":
-		return markers(wellFormed(s.Format))
-	case (goType == nil || decodesItself(goType)) && isObject:
+		return markers(formatRuleMarker(s.Format))
+	case (goType == nil || hasCustomDecoder(goType)) && isObject:
 		return []string{"require what the type's UnmarshalJSON needs, with +required or " + marker + "EmbeddedResource"}
-	case goType == nil || decodesItself(goType):
+	case goType == nil || hasCustomDecoder(goType):
 		return []string{"admit only what the type's own decoder accepts, with " + marker + "Enum, Pattern, Minimum or Maximum"}
 	}
 	return markersOfKind(goType)
 }
 
-func wellFormed(format string) string {
+func formatRuleMarker(format string) string {
 	return fmt.Sprintf(`XValidation:rule=%q,message="must be a string of the format %s"`, formatRule, format)
 }
 
@@ -136,7 +136,7 @@ func markersOfKind(t reflect.Type) []string {
 	case t.Kind() == reflect.String:
 		return markers("Type=string")
 	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
-		return markers("Type=string", "Format=byte", wellFormed("byte"))
+		return markers("Type=string", "Format=byte", formatRuleMarker("byte"))
 	}
 	return []string{fmt.Sprintf("generate the CRD again, without %sType: its schema is not that of %v", marker, t)}
 }

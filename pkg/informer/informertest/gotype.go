@@ -11,34 +11,34 @@ import (
 	"github.com/go-json-experiment/json"
 )
 
-// embedding is a place where the resource uses a type of Kubernetes, to whose fields it can add no markers. The zero value is
+// kubernetesType is a place where the resource uses a type of Kubernetes, to whose fields it can add no markers. The zero value is
 // no such place.
-type embedding struct {
-	goType reflect.Type
-	entry  string // for the list of known fields
+type kubernetesType struct {
+	goType     reflect.Type
+	knownEntry string // for the list of known fields
 }
 
-// enter returns the embedding of what is inside the type t at path. The outermost one counts.
-func (e embedding) enter(t reflect.Type, path string) embedding {
-	if e.goType != nil || !isOfKubernetes(t) {
-		return e
+// outermost returns the embedding of what is inside the type t at path. The outermost one counts.
+func (k kubernetesType) outermost(t reflect.Type, path string) kubernetesType {
+	if k.goType != nil || !isKubernetesType(t) {
+		return k
 	}
 	for strings.HasSuffix(path, "[*]") {
 		path = strings.TrimSuffix(path, "[*]")
 	}
-	return embedding{goType: t, entry: path}
+	return kubernetesType{goType: t, knownEntry: path}
 }
 
-// isOfKubernetes reports whether Kubernetes decides the schema of what is inside t. It does not for a type that decodes itself,
+// isKubernetesType reports whether Kubernetes decides the schema of what is inside t. It does not for a type that decodes itself,
 // such as a RawExtension.
-func isOfKubernetes(t reflect.Type) bool {
+func isKubernetesType(t reflect.Type) bool {
 	if t == nil {
 		return false
 	}
-	return (strings.HasPrefix(t.PkgPath(), "k8s.io/api/") || strings.HasPrefix(t.PkgPath(), "k8s.io/apimachinery/")) && !decodesItself(t)
+	return (strings.HasPrefix(t.PkgPath(), "k8s.io/api/") || strings.HasPrefix(t.PkgPath(), "k8s.io/apimachinery/")) && !hasCustomDecoder(t)
 }
 
-func decodesItself(t reflect.Type) bool {
+func hasCustomDecoder(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
@@ -61,7 +61,7 @@ func propertyType(t reflect.Type, name string) (property, inlined reflect.Type) 
 		if property, inlined = propertyType(inner, name); property == nil {
 			continue
 		}
-		if isOfKubernetes(inner) {
+		if isKubernetesType(inner) {
 			return property, inner
 		}
 		return property, inlined

@@ -76,7 +76,7 @@ func CheckCRD(t testing.TB, file string, object runtime.Object, known ...string)
 
 // check returns at most one finding for each field.
 func check(file string, object runtime.Object) ([]finding, error) {
-	goType, kind, err := identify(object)
+	goType, kind, err := typeAndKind(object)
 	if err != nil {
 		return nil, err
 	}
@@ -96,8 +96,8 @@ func check(file string, object runtime.Object) ([]finding, error) {
 			return nil, err
 		}
 		for _, f := range found {
-			f.schema = kind.Kind + " " + version.Name
-			f.isOfOtherVersion = len(versions) > 1 && version.Name != path.Base(goType.PkgPath())
+			f.kindAndVersion = kind.Kind + " " + version.Name
+			f.fromOtherVersion = len(versions) > 1 && version.Name != path.Base(goType.PkgPath())
 			switch i := slices.IndexFunc(findings, func(other finding) bool { return other.field == f.field }); {
 			case i < 0:
 				findings = append(findings, f)
@@ -111,22 +111,22 @@ func check(file string, object runtime.Object) ([]finding, error) {
 
 // finding is a value that is admitted and does not decode.
 type finding struct {
-	schema           string // the kind and the version
-	isOfOtherVersion bool   // than the one that the Go type's package is named after, when several were checked
+	kindAndVersion   string // the kind and the version
+	fromOtherVersion bool   // than the one that the Go type's package is named after, when several were checked
 	field            string
-	embedded         embedding
+	enclosing        kubernetesType
 
-	value  any
-	oddity string // what makes the value improbable, if anything does
-	reason string
-	fix    []string // markers, or a sentence if none would do
+	value         any
+	whyImprobable string // what makes the value improbable, if anything does
+	reason        string
+	fix           []string // markers, or a sentence if none would do
 
 	unconfirmed bool
 	valid       any                 // a value that is admitted and decodes, or nil if none was found
-	place       func(value any) any // returns a whole object that has a value in the field
+	objectWith  func(value any) any // returns a whole object that has a value in the field
 }
 
-func (f finding) isPlausible() bool { return f.oddity == "" }
+func (f finding) isPlausible() bool { return f.whyImprobable == "" }
 
 func (f finding) isWithin(field string) bool {
 	rest, ok := strings.CutPrefix(f.field, field)

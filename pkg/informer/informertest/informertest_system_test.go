@@ -59,7 +59,7 @@ func TestAPIServerAgrees(t *testing.T) {
 				return nil, decodeLikeClientGo(strings.Replace(string(response), `"`+fieldOf(name)+`":`, `"value":`, 1), test.object)
 			}
 
-			found := findings[name].place(findings[name].value).(map[string]any)["spec"].(map[string]any)["value"]
+			found := findings[name].objectWith(findings[name].value).(map[string]any)["spec"].(map[string]any)["value"]
 			if refusal, err := try("Planted", found); err == nil {
 				t.Errorf("%s: got the refusal %v and no decode error, want it admitted and undecodable", toJSON(found), refusal)
 			}
@@ -136,7 +136,8 @@ func TestComparisonTellsAProtectedFieldFromAnIncompleteObject(t *testing.T) {
 		found := findingsOf(t, of[timed](), schema)[0]
 		isRefused := func(value any) bool {
 			err := client.Post().AbsPath("/apis/example.com/v1", strings.ToLower(kind)+"s").Param("dryRun", "All").
-				SetHeader("Content-Type", runtime.ContentTypeJSON).Body(toJSON(with(found.place(value).(map[string]any), "kind", kind))).
+				SetHeader("Content-Type", runtime.ContentTypeJSON).
+				Body(toJSON(withProperty(found.objectWith(value).(map[string]any), "kind", kind))).
 				Do(t.Context()).Error()
 			if err != nil && !apierrors.IsInvalid(err) {
 				t.Fatal(err)

@@ -222,7 +222,7 @@ func TestOwnVersionIsNamedAfterThePackage(t *testing.T) {
 	loose := parse(t, `value: {type: number}`)
 	for _, conversion := range []string{"None", "Webhook"} {
 		findings, err := check(write(t, crdOf("Widget", conversion, version("v1", loose), version("informertest", loose))), of[int32]())
-		if err != nil || len(findings) != 1 || findings[0].schema != "Widget informertest" {
+		if err != nil || len(findings) != 1 || findings[0].kindAndVersion != "Widget informertest" {
 			t.Errorf("%s: got %v and the error %v, want one finding in the version informertest", conversion, findings, err)
 		}
 	}

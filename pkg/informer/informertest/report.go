@@ -12,21 +12,21 @@ func report(findings []finding) (failures []string) {
 	slices.SortStableFunc(findings, func(a, b finding) int {
 		return cmp.Or(
 			falseFirst(!a.isPlausible(), !b.isPlausible()),
-			falseFirst(a.embedded.goType != nil, b.embedded.goType != nil),
+			falseFirst(a.enclosing.goType != nil, b.enclosing.goType != nil),
 			falseFirst(a.unconfirmed, b.unconfirmed),
 		)
 	})
 	for _, group := range groupBy(findings, finding.subject) {
 		switch first := group[0]; {
-		case first.embedded.goType != nil:
-			failures = append(failures, describeEmbedded(group))
+		case first.enclosing.goType != nil:
+			failures = append(failures, describeKubernetesType(group))
 		case first.isPlausible():
 			failures = append(failures, first.String())
 		default:
 			failures = append(failures, describeImprobable(group))
 		}
 	}
-	if slices.ContainsFunc(findings, func(f finding) bool { return f.isOfOtherVersion }) {
+	if slices.ContainsFunc(findings, func(f finding) bool { return f.fromOtherVersion }) {
 		failures = append(failures, "several versions were checked, because the CRD in this file has no conversion webhook. "+
 			"If a patch adds one, set APIVersion in the object")
 	}
@@ -35,15 +35,15 @@ func report(findings []finding) (failures []string) {
 
 // subject is what the failure of a finding is about. Findings with the same subject share one.
 func (f finding) subject() string {
-	if t := f.embedded.goType; t != nil {
+	if t := f.enclosing.goType; t != nil {
 		return t.PkgPath() + "." + t.Name()
 	}
-	return cmp.Or(f.oddity, f.field)
+	return cmp.Or(f.whyImprobable, f.field)
 }
 
 // String is the failure for one finding alone.
 func (f finding) String() string {
-	text := fmt.Sprintf("%s: %s admits %s, which does not decode: %s", f.field, f.schema, toJSON(f.value), f.reason)
+	text := fmt.Sprintf("%s: %s admits %s, which does not decode: %s", f.field, f.kindAndVersion, toJSON(f.value), f.reason)
 	if f.unconfirmed {
 		text += "\nunconfirmed: a CEL rule may refuse it. " + f.howToConfirm()
 	}
@@ -54,23 +54,23 @@ func (f finding) String() string {
 func (f finding) howToConfirm() string {
 	return fmt.Sprintf("To find out, complete this object until \"kubectl apply --dry-run=server\" accepts it:\n\t%s\n"+
 		"then change only %s in %s to %s. The field is protected only if that change gets the object refused.",
-		toJSON(f.place(f.valid)), toJSON(f.valid), f.field, toJSON(f.value))
+		toJSON(f.objectWith(f.valid)), toJSON(f.valid), f.field, toJSON(f.value))
 }
 
 // describeImprobable is the failure for the findings with one oddity.
 func describeImprobable(group []finding) string {
 	text := "improbable, " + summarize(group)
 	if i := slices.IndexFunc(group, func(f finding) bool { return f.unconfirmed }); i >= 0 { // they are sorted last
-		text += "\nunconfirmed: a CEL rule may refuse it in" + indent(entries(fieldsOf(group[i:]))) + "\n" + group[i].howToConfirm()
+		text += "\nunconfirmed: a CEL rule may refuse it in" + indent(knownEntries(fieldsOf(group[i:]))) + "\n" + group[i].howToConfirm()
 	}
 	for _, alike := range groupBy(group, func(f finding) string { return indent(f.fix) }) {
-		text += "\nlist as known:" + indent(entries(fieldsOf(alike))) + "\nor refuse it there:" + indent(alike[0].fix)
+		text += "\nlist as known:" + indent(knownEntries(fieldsOf(alike))) + "\nor refuse it there:" + indent(alike[0].fix)
 	}
 	return text
 }
 
-// describeEmbedded is the failure for the findings inside one type of Kubernetes, wherever the resource uses it.
-func describeEmbedded(group []finding) string {
+// describeKubernetesType is the failure for the findings inside one type of Kubernetes, wherever the resource uses it.
+func describeKubernetesType(group []finding) string {
 	text := summarize(group)
 	if group[0].unconfirmed {
 		text += "\nunconfirmed: a CEL rule may refuse it. " + group[0].howToConfirm()
@@ -83,9 +83,9 @@ func describeEmbedded(group []finding) string {
 	}
 	var places []string
 	for _, f := range group {
-		places = append(places, f.embedded.entry)
+		places = append(places, f.enclosing.knownEntry)
 	}
-	return text + indent(entries(places))
+	return text + indent(knownEntries(places))
 }
 
 // summarize counts the findings of one subject, and has the first as an example.
@@ -95,7 +95,7 @@ func summarize(group []finding) string {
 		count = fmt.Sprint(len(group), " fields admit")
 	}
 	return fmt.Sprintf("%s: %s a value that does not decode, such as %s in %s of %s",
-		first.subject(), count, toJSON(first.value), first.field, first.schema)
+		first.subject(), count, toJSON(first.value), first.field, first.kindAndVersion)
 }
 
 func fieldsOf(findings []finding) (fields []string) {
@@ -105,8 +105,8 @@ func fieldsOf(findings []finding) (fields []string) {
 	return fields
 }
 
-// entries returns lines of Go that name each of the fields once, to be pasted as arguments of CheckCRD.
-func entries(fields []string) (lines []string) {
+// knownEntries returns lines of Go that name each of the fields once, to be pasted as arguments of CheckCRD.
+func knownEntries(fields []string) (lines []string) {
 	const width = 120
 	for _, field := range slices.Compact(slices.Sorted(slices.Values(fields))) {
 		entry := fmt.Sprintf("%q,", field)

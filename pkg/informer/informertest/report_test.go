@@ -97,7 +97,7 @@ func TestReportBeginsWithThePlausibleAndCountsTheRest(t *testing.T) {
 	}
 }
 
-func TestEmbeddedTypes(t *testing.T) {
+func TestKubernetesTypes(t *testing.T) {
 	type sidecar struct {
 		*corev1.Container `json:",inline"`
 		Delay             metav1.Duration `json:"delay"`
@@ -139,7 +139,7 @@ func TestEmbeddedTypes(t *testing.T) {
 	}
 }
 
-func TestPlausibleValueInAnEmbeddedTypeIsNotBuried(t *testing.T) {
+func TestPlausibleValueInAKubernetesTypeIsReportedFirst(t *testing.T) {
 	failures := failuresOf(t, of[operator](), `{type: object, properties: {ended: `+timeSchema+`, proxy: {type: object, properties: {
 		limits: `+limitsSchema+`, requests: {type: object, additionalProperties: {type: string}}}}}}`)
 	for _, want := range []string{`2 fields admit`, `"1d" in spec.value.proxy.requests[*]`, "a person may well write that"} {

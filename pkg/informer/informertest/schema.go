@@ -15,42 +15,42 @@ const (
 	embeddedResource = "x-kubernetes-embedded-resource"
 )
 
-func has(s *spec.Schema, extension string) bool { return s.Extensions[extension] == true }
+func hasExtension(s *spec.Schema, extension string) bool { return s.Extensions[extension] == true }
 
-// prepare changes a schema as the API server does before it validates with it.
-func prepare(s *spec.Schema) {
+// normalizeSchema changes a schema as the API server does before it validates with it.
+func normalizeSchema(s *spec.Schema) {
 	if s == nil {
 		return
 	}
-	if !isEnforced(s) {
+	if !isFormatEnforced(s) {
 		s.Format = ""
 	}
-	if has(s, intOrString) {
+	if hasExtension(s, intOrString) {
 		s.Type = spec.StringOrArray{"integer", "string"}
 	}
 	for name, property := range s.Properties {
-		prepare(&property)
+		normalizeSchema(&property)
 		s.Properties[name] = property
 	}
 	for _, schemas := range [][]spec.Schema{s.AllOf, s.AnyOf, s.OneOf} {
 		for i := range schemas {
-			prepare(&schemas[i])
+			normalizeSchema(&schemas[i])
 		}
 	}
-	prepare(s.Not)
+	normalizeSchema(s.Not)
 	if s.Items != nil && s.Items.Schema != nil {
-		if has(s, preserveUnknown) { // on a list, it is about the items
+		if hasExtension(s, preserveUnknown) { // on a list, it is about the items
 			s.Items.Schema.AddExtension(preserveUnknown, true)
 		}
-		prepare(s.Items.Schema)
+		normalizeSchema(s.Items.Schema)
 	}
 	if s.AdditionalProperties != nil {
-		prepare(s.AdditionalProperties.Schema)
+		normalizeSchema(s.AdditionalProperties.Schema)
 	}
 }
 
-// isEnforced reports whether the API server checks the format. It ignores others, such as uint32, in silence.
-func isEnforced(s *spec.Schema) bool {
+// isFormatEnforced reports whether the API server checks the format. It ignores others, such as uint32, in silence.
+func isFormatEnforced(s *spec.Schema) bool {
 	switch {
 	case s.Type.Contains("integer"):
 		return s.Format == "int32" || s.Format == "int64"
@@ -68,7 +68,7 @@ func (f field) admits(value any) bool {
 		return false
 	}
 	return validate.NewSchemaValidator(f.schema, nil, "", strfmt.Default).Validate(value).IsValid() &&
-		!slices.ContainsFunc(f.rules, func(rule string) bool { return refuses(rule, f.schema, value) })
+		!slices.ContainsFunc(f.rules, func(rule string) bool { return ruleRejects(rule, f.schema, value) })
 }
 
 // rulesOf returns the CEL rules that apply to a new object. A transition rule does not.
@@ -94,13 +94,13 @@ const (
 	int32Rule = "type(self) in [string] || (self >= -2147483648 && self <= 2147483647)"
 )
 
-func isSuggested(rule string) bool { return rule == formatRule || rule == int32Rule }
+func isSuggestedRule(rule string) bool { return rule == formatRule || rule == int32Rule }
 
-// refuses evaluates a suggested rule, and returns false for any other.
-func refuses(rule string, s *spec.Schema, value any) bool {
+// ruleRejects evaluates a suggested rule, and returns false for any other.
+func ruleRejects(rule string, s *spec.Schema, value any) bool {
 	switch value := value.(type) {
 	case []any:
-		return isSuggested(rule)
+		return isSuggestedRule(rule)
 	case string:
 		_, err := strfmt.ParseDateTime(value)
 		return rule == formatRule && s.Format == "date-time" && err != nil

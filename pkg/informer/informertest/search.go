@@ -20,8 +20,8 @@ type search struct {
 }
 
 func (s search) run(schema *spec.Schema) ([]finding, error) {
-	prepare(schema)
-	root := field{schema: schema, goType: s.goType, maxValues: 1, rules: rulesOf(schema), place: func(value any) any { return value }}
+	normalizeSchema(schema)
+	root := field{schema: schema, goType: s.goType, maxValues: 1, rules: rulesOf(schema), objectWith: func(value any) any { return value }}
 	if err := s.decode(s.smallestObject(root)); err != nil {
 		return nil, fmt.Errorf("not even the smallest object of %s decodes, so this may be the wrong type, "+
 			"or the object needs an APIVersion: %w", s.apiVersion, err)
@@ -36,20 +36,20 @@ func (s search) walk(f field, parentErr error) (found []finding) {
 		if !f.admits(value) {
 			continue
 		}
-		if err := s.decode(f.place(value)); isNew(err, parentErr) {
+		if err := s.decode(f.objectWith(value)); isNewError(err, parentErr) {
 			found = append(found, newFinding(f, value, s.validLike(f, value), err))
 			break
 		}
 	}
 
 	// If the field has the wrong type altogether, then so has everything in it.
-	err := s.decode(f.place(smallest))
+	err := s.decode(f.objectWith(smallest))
 	if err != nil && len(found) > 0 {
 		return found
 	}
 	siblings, _ := smallest.(map[string]any) // nil unless f is an object
 	for _, name := range slices.Sorted(maps.Keys(f.schema.Properties)) {
-		if !f.isBuiltIn(name) {
+		if !f.isMetaField(name) {
 			found = append(found, s.walk(f.property(name, siblings), err)...)
 		}
 	}
@@ -72,11 +72,11 @@ func (s search) valuesToTry(f field, smallest any) []any {
 // validLike returns a value that f admits and that decodes, of the same JSON type as like if it finds one, or else nil.
 func (s search) validLike(f field, like any) any {
 	for _, value := range candidates(f.schema) {
-		if reflect.TypeOf(value) == reflect.TypeOf(like) && f.admits(value) && s.decode(f.place(value)) == nil {
+		if reflect.TypeOf(value) == reflect.TypeOf(like) && f.admits(value) && s.decode(f.objectWith(value)) == nil {
 			return value
 		}
 	}
-	if value, harmless := s.smallest(f); harmless {
+	if value, decodes := s.smallest(f); decodes {
 		return value
 	}
 	return nil
@@ -87,7 +87,7 @@ func keepsUnknownFields(s *spec.Schema) bool {
 	if s.AdditionalProperties != nil {
 		return s.AdditionalProperties.Schema == nil
 	}
-	return has(s, preserveUnknown)
+	return hasExtension(s, preserveUnknown)
 }
 
 // withUnknownFields returns objects with a field that only the Go type may know, unless the API server prunes those.
@@ -96,8 +96,8 @@ func (s search) withUnknownFields(f field, siblings map[string]any) (objects []a
 		return nil
 	}
 	for _, name := range s.names {
-		if _, declared := f.schema.Properties[name]; !declared && !f.isBuiltIn(name) {
-			objects = append(objects, with(siblings, name, "x"), with(siblings, name, true)) // few types decode both
+		if _, declared := f.schema.Properties[name]; !declared && !f.isMetaField(name) {
+			objects = append(objects, withProperty(siblings, name, "x"), withProperty(siblings, name, true)) // few types decode both
 		}
 	}
 	return objects
@@ -105,7 +105,7 @@ func (s search) withUnknownFields(f field, siblings map[string]any) (objects []a
 
 // smallest returns a value with only what the schema requires, and whether it is harmless to the decoder. It gives a
 // type's own UnmarshalJSON the required fields that it may count on.
-func (s search) smallest(f field) (value any, harmless bool) {
+func (s search) smallest(f field) (value any, decodes bool) {
 	var values []any
 	element, hasElements := f.element()
 	switch {
@@ -123,7 +123,7 @@ func (s search) smallest(f field) (value any, harmless bool) {
 		values = slices.DeleteFunc(candidates(f.schema), func(value any) bool { return value == nil || !f.admits(value) })
 	}
 	for _, value := range values {
-		if s.decode(f.place(value)) == nil {
+		if s.decode(f.objectWith(value)) == nil {
 			return value, true
 		}
 	}
@@ -141,20 +141,20 @@ func (s search) smallestObject(f field) map[string]any {
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.schema.Properties)) {
 		isAlwaysStored := f.schema.Properties[name].Default != nil || slices.Contains(f.schema.Required, name)
-		if f.isBuiltIn(name) || !isAlwaysStored {
+		if f.isMetaField(name) || !isAlwaysStored {
 			continue
 		}
 		// A property that cannot decode is left out, so that it does not hide the findings of its siblings. It stays if the
 		// object does not decode without it either.
-		value, harmless := s.smallest(f.property(name, object))
-		if harmless || (value != nil && s.decode(f.place(object)) != nil) {
+		value, decodes := s.smallest(f.property(name, object))
+		if decodes || (value != nil && s.decode(f.objectWith(object)) != nil) {
 			object[name] = value
 		}
 	}
 	return object
 }
 
-func isNew(err, previous error) bool {
+func isNewError(err, previous error) bool {
 	return err != nil && (previous == nil || err.Error() != previous.Error())
 }
 

@@ -39,7 +39,7 @@ func candidates(s *spec.Schema) []any {
 	}
 	for _, part := range append([]spec.Schema{*s}, slices.Concat(s.AllOf, s.AnyOf, s.OneOf)...) {
 		values = append(values, part.Enum...)
-		for _, match := range matches(part.Pattern) {
+		for _, match := range sampleMatches(part.Pattern) {
 			values = append(values, match)
 		}
 	}
@@ -50,7 +50,7 @@ func candidates(s *spec.Schema) []any {
 func plausibleFirst(s *spec.Schema, values []any) []any {
 	var plausible, improbable []any
 	for _, value := range values {
-		if oddityOf(s, value) == "" {
+		if whyImprobable(s, value) == "" {
 			plausible = append(plausible, value)
 		} else {
 			improbable = append(improbable, value)
@@ -65,9 +65,9 @@ var (
 	longNumber  = regexp.MustCompile(`(^|[^.\d])\d{6}`)
 )
 
-// oddityOf names what makes it improbable that a person writes a value. It returns "" for any other value, so that one which
+// whyImprobable names what makes it improbable that a person writes a value. It returns "" for any other value, so that one which
 // we know nothing about gets a failure of its own.
-func oddityOf(s *spec.Schema, value any) string {
+func whyImprobable(s *spec.Schema, value any) string {
 	text, _ := value.(string)
 	integer, _ := value.(int64)
 	number, _ := value.(float64)
@@ -91,25 +91,25 @@ func oddityOf(s *spec.Schema, value any) string {
 	return ""
 }
 
-// matches returns strings that are likely to match a pattern, the shortest first. Long runs of nines are among them,
+// sampleMatches returns strings that are likely to match a pattern, the shortest first. Long runs of nines are among them,
 // because a pattern that has the syntax right often admits a number that overflows.
-func matches(pattern string) []string {
+func sampleMatches(pattern string) []string {
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if pattern == "" || err != nil {
 		return nil
 	}
-	const samples, longestRun = 240, 24
+	const samples, maxExtra = 240, 24
 	random := rand.New(rand.NewPCG(1, 1))
 	var found []string
 	for i := range samples {
-		found = append(found, string(appendMatch(nil, re, random, i%longestRun)))
+		found = append(found, string(appendMatch(nil, re, random, i%maxExtra)))
 	}
 	slices.SortFunc(found, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
 	return slices.Compact(found)
 }
 
 // appendMatch appends a random match of re, in which a repetition is either as short as it can be, or longer by run.
-func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, run int) []rune {
+func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, extra int) []rune {
 	least, most := 1, 1 // how often re.Sub repeats; -1 is no limit, as in syntax.Regexp
 	switch re.Op {
 	case syntax.OpLiteral:
@@ -122,7 +122,7 @@ func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, run int) []r
 		}
 		return append(text, randomRune(re.Rune, random))
 	case syntax.OpAlternate:
-		return appendMatch(text, re.Sub[random.IntN(len(re.Sub))], random, run)
+		return appendMatch(text, re.Sub[random.IntN(len(re.Sub))], random, extra)
 	case syntax.OpQuest:
 		least = 0
 	case syntax.OpStar:
@@ -133,7 +133,7 @@ func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, run int) []r
 		least, most = re.Min, re.Max
 	}
 	const longEnough = 100 // nested repetitions multiply
-	wanted := least + run*random.IntN(2)
+	wanted := least + extra*random.IntN(2)
 	if most >= 0 {
 		wanted = min(wanted, most)
 	}
@@ -142,7 +142,7 @@ func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, run int) []r
 			break
 		}
 		for _, sub := range re.Sub {
-			text = appendMatch(text, sub, random, run)
+			text = appendMatch(text, sub, random, extra)
 		}
 	}
 	return text
