@@ -21,9 +21,9 @@ import (
 var ErrNoBinaries = errors.New("the control plane has not been built")
 
 var (
-	minimalPrograms = []string{"etcd", "kube-apiserver"}
-	fullPrograms    = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kwok"}
-	servers         = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
+	minimalBinaries = []string{"etcd", "kube-apiserver"}
+	fullBinaries    = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kwok"}
+	serverBinaries  = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
 )
 
 // The variable that forces one version of Kubernetes, and its values.
@@ -60,30 +60,30 @@ func sourcesFromEnvironment() (sources, error) {
 
 // find returns the path of a program that is there already, or "".
 func (s sources) find(name string) string {
-	lacksServer := func(server string) bool { return find(server, s.pinned.cache) == "" }
+	lacksServer := func(server string) bool { return findInDirs(server, s.pinned.cache) == "" }
 	switch {
 	case name == "helm":
 		if path, err := exec.LookPath(name); err == nil {
 			return path
 		}
-		return find(name, s.conda.folder(name))
+		return findInDirs(name, s.conda.binDir(name))
 	case condaPackages[name] == "":
-		return find(name, s.assets, s.pinned.cache)
+		return findInDirs(name, s.assets, s.pinned.cache)
 	case s.forced == forcePinned:
-		return find(name, s.pinned.cache)
+		return findInDirs(name, s.pinned.cache)
 	case s.forced == forceConda:
-		return find(name, s.conda.folder(name))
-	case slices.ContainsFunc(servers, lacksServer): // the servers must have one version, and conda-forge's come together
-		return find(name, s.assets, s.conda.folder(name), s.pinned.cache)
+		return findInDirs(name, s.conda.binDir(name))
+	case slices.ContainsFunc(serverBinaries, lacksServer): // the servers must have one version, and conda-forge's come together
+		return findInDirs(name, s.assets, s.conda.binDir(name), s.pinned.cache)
 	}
-	return find(name, s.assets, s.pinned.cache, s.conda.folder(name))
+	return findInDirs(name, s.assets, s.pinned.cache, s.conda.binDir(name))
 }
 
-// find returns the path of a program in the first folder that has it, or "".
-func find(name string, folders ...string) string {
-	for _, folder := range folders {
-		path := filepath.Join(folder, name)
-		if _, err := os.Stat(path); folder != "" && err == nil {
+// findInDirs returns the path of a program in the first folder that has it, or "".
+func findInDirs(name string, dirs ...string) string {
+	for _, dir := range dirs {
+		path := filepath.Join(dir, name)
+		if _, err := os.Stat(path); dir != "" && err == nil {
 			return path
 		}
 	}
@@ -94,8 +94,8 @@ func (s sources) missing(names ...string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return s.find(name) != "" })
 }
 
-// get gets the required programs in any way, and the optional ones unless they would have to be compiled.
-func (s sources) get(ctx context.Context, required, optional []string, out *log.Logger) error {
+// ensure gets the required programs in any way, and the optional ones unless they would have to be compiled.
+func (s sources) ensure(ctx context.Context, required, optional []string, out *log.Logger) error {
 	for _, name := range required {
 		if mainPackages[name] == "" {
 			return fmt.Errorf("there is no program %q: choose from %q", name, slices.Sorted(maps.Keys(mainPackages)))
@@ -131,8 +131,8 @@ func (s sources) fetch(ctx context.Context, names []string, out *log.Logger) {
 	}
 	if s.forced != forcePinned {
 		err := s.conda.get(ctx, s.missing(names...), out)
-		isWorthALine := s.forced == forceConda || !errors.Is(err, errNoPackageManager)
-		if err != nil && isWorthALine && ctx.Err() == nil {
+		shouldLog := s.forced == forceConda || !errors.Is(err, errNoPackageManager)
+		if err != nil && shouldLog && ctx.Err() == nil {
 			out.Printf("cannot use conda-forge: %v", err)
 		}
 	}
@@ -150,7 +150,7 @@ func findBinaries(ctx context.Context, names []string, build bool, out io.Writer
 		return nil, fmt.Errorf("%w: run \"go run -mod=readonly %s build %s\"", ErrNoBinaries,
 			"github.com/steadwatch/steadwatch/cmd/controlplane", strings.Join(missing, " "))
 	default:
-		if err := s.get(ctx, names, nil, log.New(out, "", 0)); err != nil {
+		if err := s.ensure(ctx, names, nil, log.New(out, "", 0)); err != nil {
 			return nil, err
 		}
 	}
@@ -165,7 +165,7 @@ func findBinaries(ctx context.Context, names []string, build bool, out io.Writer
 // Config.Full needs.
 func Build(ctx context.Context, out io.Writer, names ...string) (paths []string, err error) {
 	if len(names) == 0 {
-		names = fullPrograms
+		names = fullBinaries
 	}
 	found, err := findBinaries(ctx, names, true, out)
 	return slices.Sorted(maps.Values(found)), err
@@ -178,14 +178,14 @@ func BuildForTests(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return s.getForTests(ctx, log.New(out, "", 0))
+	return s.ensureForTests(ctx, log.New(out, "", 0))
 }
 
-func (s sources) getForTests(ctx context.Context, out *log.Logger) error {
-	if err := s.get(ctx, minimalPrograms, slices.Concat(servers[1:], []string{"kubectl", "helm"}), out); err != nil {
+func (s sources) ensureForTests(ctx context.Context, out *log.Logger) error {
+	if err := s.ensure(ctx, minimalBinaries, slices.Concat(serverBinaries[1:], []string{"kubectl", "helm"}), out); err != nil {
 		return err
 	}
-	if len(s.missing(servers...)) > 0 {
+	if len(s.missing(serverBinaries...)) > 0 {
 		return nil // kwok is of no use without them
 	}
 	return s.pinned.compile(ctx, s.missing("kwok"), out)

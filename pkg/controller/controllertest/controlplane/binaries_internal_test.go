@@ -38,10 +38,10 @@ done
 	installsNothing = "true"
 )
 
-func writeScript(t *testing.T, folder, name, content string) string {
+func writeScript(t *testing.T, dir, name, content string) string {
 	t.Helper()
-	path := filepath.Join(folder, name)
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	path := filepath.Join(dir, name)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(path, []byte(content), 0o755); err != nil {
@@ -111,25 +111,25 @@ func TestOrderOfSources(t *testing.T) {
 		machine
 		want, wantLine string // the sources of etcd, kube-apiserver and kube-scheduler
 	}{
-		"assets":    {machine: machine{assets: fullPrograms, cached: fullPrograms, manager: installs}, want: "assets assets assets"},
-		"the cache": {machine: machine{cached: fullPrograms, canDownload: true, manager: installs}, want: "cached cached cached"},
+		"assets":    {machine: machine{assets: fullBinaries, cached: fullBinaries, manager: installs}, want: "assets assets assets"},
+		"the cache": {machine: machine{cached: fullBinaries, canDownload: true, manager: installs}, want: "cached cached cached"},
 		"a download": {
 			machine: machine{canDownload: true, manager: installs},
 			want:    "compiled " + downloaded + " " + downloaded,
 		},
 		"conda-forge":         {machine{manager: installs}, "compiled conda conda", "installing kubernetes-server=1.34.3 from conda-forge"},
-		"one version":         {machine: machine{cached: minimalPrograms, manager: installs}, want: "cached conda conda"},
+		"one version":         {machine: machine{cached: minimalBinaries, manager: installs}, want: "cached conda conda"},
 		"no manager":          {machine: machine{}, want: compiled},
 		"it fails":            {machine{manager: fails}, compiled, "=1.34.3: micromamba: exit status 1: nothing provides it\n"},
 		"it hangs":            {machine{manager: hangs}, compiled, "micromamba has not finished in 200ms\n"},
 		"it installs nothing": {machine{manager: installsNothing}, compiled, "cannot use conda-forge"},
 		"no build":            {machine{manager: installs, goos: "darwin"}, compiled, "it has no kubernetes-server=1.34.3 for darwin\n"},
 		"forced to pinned": {
-			machine: machine{assets: fullPrograms, manager: installs, forced: forcePinned},
+			machine: machine{assets: fullBinaries, manager: installs, forced: forcePinned},
 			want:    "assets compiled compiled",
 		},
 		"forced to conda-forge": {
-			machine: machine{cached: fullPrograms, canDownload: true, manager: installs, forced: forceConda},
+			machine: machine{cached: fullBinaries, canDownload: true, manager: installs, forced: forceConda},
 			want:    "cached conda conda",
 		},
 	} {
@@ -137,7 +137,7 @@ func TestOrderOfSources(t *testing.T) {
 			s := test.sources(t)
 			var out strings.Builder
 
-			err := s.get(t.Context(), fullPrograms, nil, log.New(&out, "", 0))
+			err := s.ensure(t.Context(), fullBinaries, nil, log.New(&out, "", 0))
 
 			if got := origins(s, "etcd", "kube-apiserver", "kube-scheduler"); got != test.want || err != nil {
 				t.Errorf("got the sources %q and the error %v, want %q", got, err, test.want)
@@ -153,8 +153,8 @@ func TestOrderOfSources(t *testing.T) {
 }
 
 func TestForcedCondaForgeIsNeverReplaced(t *testing.T) {
-	s := machine{cached: fullPrograms, manager: fails, forced: forceConda}.sources(t)
-	err := s.get(t.Context(), minimalPrograms, nil, log.New(t.Output(), "", 0))
+	s := machine{cached: fullBinaries, manager: fails, forced: forceConda}.sources(t)
+	err := s.ensure(t.Context(), minimalBinaries, nil, log.New(t.Output(), "", 0))
 	if err == nil || !strings.Contains(err.Error(), "unset STEADWATCH_K8S") {
 		t.Errorf("got the error %v, want one that names the variable", err)
 	}
@@ -168,7 +168,7 @@ func TestTestsGetWhatNeedNotBeCompiled(t *testing.T) {
 	} {
 		s := m.sources(t)
 
-		err := s.getForTests(t.Context(), log.New(t.Output(), "", 0))
+		err := s.ensureForTests(t.Context(), log.New(t.Output(), "", 0))
 
 		if got := origins(s, "kube-apiserver", "kube-scheduler", "kwok", "kubectl"); got != want || err != nil {
 			t.Errorf("got the sources %q and the error %v, want %q", got, err, want)
@@ -176,10 +176,10 @@ func TestTestsGetWhatNeedNotBeCompiled(t *testing.T) {
 	}
 }
 
-func TestAnnounceRepeatsUntilDone(t *testing.T) {
+func TestLogProgressRepeatsUntilDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		done := announce(log.New(&out, "", 0), "compiling")
+		done := logProgress(log.New(&out, "", 0), "compiling")
 		time.Sleep(40 * time.Second)
 		done()
 		time.Sleep(time.Hour)

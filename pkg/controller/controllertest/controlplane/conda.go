@@ -56,8 +56,8 @@ func (c condaForge) prefix(pkg string) string {
 	return filepath.Join(c.cache, strings.ReplaceAll(pkg, "=", "-"))
 }
 
-// folder returns where a program is, once it is installed.
-func (c condaForge) folder(name string) string {
+// binDir returns where a program is, once it is installed.
+func (c condaForge) binDir(name string) string {
 	return filepath.Join(c.prefix(condaPackages[name]), "bin")
 }
 
@@ -66,19 +66,19 @@ func (c condaForge) get(ctx context.Context, names []string, out *log.Logger) er
 	if c.manager == "" {
 		return errNoPackageManager
 	}
-	var noBuild error
+	var unsupportedErr error
 	for _, name := range names {
 		switch pkg := condaPackages[name]; {
-		case pkg == "" || find(name, c.folder(name)) != "":
+		case pkg == "" || findInDirs(name, c.binDir(name)) != "":
 		case pkg == serverPackage && c.goos != "linux":
-			noBuild = fmt.Errorf("it has no %s for %s", pkg, c.goos)
+			unsupportedErr = fmt.Errorf("it has no %s for %s", pkg, c.goos)
 		default:
 			if err := c.install(ctx, name, out); err != nil {
 				return fmt.Errorf("install %s: %w", pkg, err)
 			}
 		}
 	}
-	return noBuild
+	return unsupportedErr
 }
 
 var errNoPackageManager = errors.New("none of micromamba, mamba and conda is installed")
@@ -86,8 +86,8 @@ var errNoPackageManager = errors.New("none of micromamba, mamba and conda is ins
 // install works in a temporary folder, and renames the result when its program runs.
 func (c condaForge) install(ctx context.Context, name string, out *log.Logger) error {
 	pkg := condaPackages[name]
-	defer announce(out, fmt.Sprintf("installing %s from conda-forge into %s", pkg, c.cache))()
-	temporary, err := c.makeTemporaryFolder()
+	defer logProgress(out, fmt.Sprintf("installing %s from conda-forge into %s", pkg, c.cache))()
+	temporary, err := c.makeTempDir()
 	if err != nil {
 		return err
 	}
@@ -108,21 +108,21 @@ func (c condaForge) install(ctx context.Context, name string, out *log.Logger) e
 	if err := runQuietly(ctx, exec.CommandContext(ctx, filepath.Join(prefix, "bin", name), "--help")); err != nil {
 		return err
 	}
-	if err := os.Rename(prefix, c.prefix(pkg)); err != nil && find(name, c.folder(name)) == "" { // or another process was first
+	if err := os.Rename(prefix, c.prefix(pkg)); err != nil && findInDirs(name, c.binDir(name)) == "" { // or another process was first
 		return err
 	}
 	return nil
 }
 
-// makeTemporaryFolder also removes those that killed processes have left.
-func (c condaForge) makeTemporaryFolder() (string, error) {
+// makeTempDir also removes those that killed processes have left.
+func (c condaForge) makeTempDir() (string, error) {
 	if err := os.MkdirAll(c.cache, 0o755); err != nil {
 		return "", err
 	}
 	abandoned, _ := filepath.Glob(filepath.Join(c.cache, "partial-*")) // fails only for an invalid pattern
-	for _, folder := range abandoned {
-		if info, err := os.Stat(folder); err == nil && time.Since(info.ModTime()) > 2*condaTimeout {
-			_ = os.RemoveAll(folder) // it only takes up space
+	for _, dir := range abandoned {
+		if info, err := os.Stat(dir); err == nil && time.Since(info.ModTime()) > 2*condaTimeout {
+			_ = os.RemoveAll(dir) // it only takes up space
 		}
 	}
 	return os.MkdirTemp(c.cache, "partial-")

@@ -52,7 +52,7 @@ type ControlPlane struct {
 
 	processes       []*process // all of them, in the order of their start
 	etcd, apiServer *process
-	links           []*link // from each Peer to etcd
+	etcdProxies     []*etcdProxy // from each Peer to etcd
 }
 
 // Start starts a control plane and returns when it responds. It runs until Stop:
@@ -68,9 +68,9 @@ func Start(ctx context.Context, config Config) (*ControlPlane, error) {
 		return nil, fmt.Errorf("controlplane: Config.Dir %s is not empty: "+
 			"if it has a control plane, end that with \"make down\"", config.Dir)
 	}
-	names := minimalPrograms
+	names := minimalBinaries
 	if config.Full {
-		names = fullPrograms
+		names = fullBinaries
 	}
 	binaries, err := findBinaries(ctx, names, config.Build, config.Out)
 	if err != nil {
@@ -165,8 +165,8 @@ func (c *ControlPlane) Stop() {
 	for _, p := range c.processes {
 		p.stop()
 	}
-	for _, l := range c.links {
-		l.close()
+	for _, proxy := range c.etcdProxies {
+		proxy.close()
 	}
 	if hasMarker(c.config.Dir) { // Start may have failed because Config.Dir is somebody's file.
 		_ = os.RemoveAll(c.config.Dir) // A directory that is left is no reason to fail a test.
@@ -178,7 +178,7 @@ func (c *ControlPlane) Stop() {
 func (c *ControlPlane) Err() error {
 	var errs []error
 	for _, p := range c.processes {
-		errs = append(errs, p.failure())
+		errs = append(errs, p.exitError())
 	}
 	return errors.Join(errs...)
 }

@@ -99,27 +99,27 @@ func (c *ControlPlane) request(ctx context.Context, method, url string, body []b
 
 // Snapshot copies etcd's data into a new folder, for Restore. It restarts etcd,
 // which the API server may need a moment to notice.
-func (c *ControlPlane) Snapshot(ctx context.Context) (folder string, err error) {
-	folder, err = os.MkdirTemp(c.config.Dir, "snapshot-")
+func (c *ControlPlane) Snapshot(ctx context.Context) (dir string, err error) {
+	dir, err = os.MkdirTemp(c.config.Dir, "snapshot-")
 	if err != nil {
 		return "", err
 	}
 	c.etcd.stop()
-	if err := os.CopyFS(folder, os.DirFS(c.etcdData())); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(c.etcdData())); err != nil {
 		return "", fmt.Errorf("copy etcd's data: %w", err)
 	}
-	return folder, c.etcd.start(ctx)
+	return dir, c.etcd.start(ctx)
 }
 
 // Restore sets etcd back to what it was at a Snapshot. It restarts the API server
 // too, whose watch cache would keep the later writes.
-func (c *ControlPlane) Restore(ctx context.Context, folder string) error {
+func (c *ControlPlane) Restore(ctx context.Context, dir string) error {
 	c.apiServer.stop()
 	c.etcd.stop()
 	if err := os.RemoveAll(c.etcdData()); err != nil {
 		return err
 	}
-	if err := os.CopyFS(c.etcdData(), os.DirFS(folder)); err != nil {
+	if err := os.CopyFS(c.etcdData(), os.DirFS(dir)); err != nil {
 		return fmt.Errorf("restore etcd's data: %w", err)
 	}
 	if err := c.etcd.start(ctx); err != nil {

@@ -12,9 +12,9 @@ import (
 
 // Peer is a further API server on the etcd of a control plane, as in a highly available cluster.
 type Peer struct {
-	admin   *rest.Config
-	process *process
-	link    *link
+	admin     *rest.Config
+	process   *process
+	etcdProxy *etcdProxy
 }
 
 // AddPeer starts a Peer, which runs until Stop. Its link to etcd is part of this process, so it cannot be detached.
@@ -24,14 +24,14 @@ func (c *ControlPlane) AddPeer(ctx context.Context) (*Peer, error) {
 	if err != nil {
 		return nil, err
 	}
-	toEtcd, err := newLink(strings.TrimPrefix(c.etcdURL, "http://"))
+	toEtcd, err := newEtcdProxy(strings.TrimPrefix(c.etcdURL, "http://"))
 	if err != nil {
 		return nil, err
 	}
-	c.links = append(c.links, toEtcd)
-	p := &Peer{admin: c.Config(), process: c.newAPIServer(port, "http://"+toEtcd.listener.Addr().String()), link: toEtcd}
+	c.etcdProxies = append(c.etcdProxies, toEtcd)
+	p := &Peer{admin: c.Config(), process: c.newAPIServer(port, "http://"+toEtcd.listener.Addr().String()), etcdProxy: toEtcd}
 	p.admin.Host = "https://127.0.0.1:" + port
-	p.process.name += fmt.Sprint("-peer-", len(c.links)) // for a log of its own
+	p.process.name += fmt.Sprint("-peer-", len(c.etcdProxies)) // for a log of its own
 	return p, p.process.start(ctx)
 }
 
@@ -46,24 +46,24 @@ func (p *Peer) Restart(ctx context.Context) error {
 
 // CutEtcd stops all traffic between this API server and etcd, without closing a connection. The API server keeps its
 // watches open and answers from its watch cache. Writes and consistent reads hang.
-func (p *Peer) CutEtcd() { p.link.setCut(true) }
+func (p *Peer) CutEtcd() { p.etcdProxy.setCut(true) }
 
 // HealEtcd undoes CutEtcd. The API server may need some seconds to notice.
-func (p *Peer) HealEtcd() { p.link.setCut(false) }
+func (p *Peer) HealEtcd() { p.etcdProxy.setCut(false) }
 
-// link forwards TCP connections to an address, and can be cut.
-type link struct {
+// etcdProxy forwards TCP connections to an address, and can be cut.
+type etcdProxy struct {
 	listener net.Listener
 	changed  *sync.Cond // its lock guards isCut
 	isCut    bool
 }
 
-func newLink(address string) (*link, error) {
+func newEtcdProxy(address string) (*etcdProxy, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	l := &link{listener: listener, changed: sync.NewCond(new(sync.Mutex))}
+	p := &etcdProxy{listener: listener, changed: sync.NewCond(new(sync.Mutex))}
 	go func() {
 		for {
 			client, err := listener.Accept()
@@ -75,43 +75,43 @@ func newLink(address string) (*link, error) {
 				client.Close()
 				continue
 			}
-			go l.forward(client, server)
-			go l.forward(server, client)
+			go p.forward(client, server)
+			go p.forward(server, client)
 		}
 	}()
-	return l, nil
+	return p, nil
 }
 
 // forward copies one direction of a connection. While the link is cut, it passes on neither data nor the end.
-func (l *link) forward(from, to net.Conn) {
+func (p *etcdProxy) forward(from, to net.Conn) {
 	defer to.Close()
 	buffer := make([]byte, 32<<10)
 	for {
 		n, readErr := from.Read(buffer)
-		l.waitWhileCut()
+		p.waitWhileCut()
 		if _, err := to.Write(buffer[:n]); err != nil || readErr != nil {
 			return
 		}
 	}
 }
 
-func (l *link) waitWhileCut() {
-	l.changed.L.Lock()
-	defer l.changed.L.Unlock()
-	for l.isCut {
-		l.changed.Wait()
+func (p *etcdProxy) waitWhileCut() {
+	p.changed.L.Lock()
+	defer p.changed.L.Unlock()
+	for p.isCut {
+		p.changed.Wait()
 	}
 }
 
-func (l *link) setCut(isCut bool) {
-	l.changed.L.Lock()
-	defer l.changed.L.Unlock()
-	l.isCut = isCut
-	l.changed.Broadcast()
+func (p *etcdProxy) setCut(isCut bool) {
+	p.changed.L.Lock()
+	defer p.changed.L.Unlock()
+	p.isCut = isCut
+	p.changed.Broadcast()
 }
 
 // close refuses new connections. The others end with the processes at their ends.
-func (l *link) close() {
-	l.listener.Close()
-	l.setCut(false)
+func (p *etcdProxy) close() {
+	p.listener.Close()
+	p.setCut(false)
 }

@@ -54,10 +54,10 @@ func (p *process) start(ctx context.Context) error {
 	var last error
 	err := wait.PollUntilContextCancel(ctx, 50*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		last = p.ready(ctx)
-		return last == nil, p.failure()
+		return last == nil, p.exitError()
 	})
 	if wait.Interrupted(err) {
-		return fmt.Errorf("start %s: %w: %w; the end of its log:\n%s", p.name, err, last, p.logEnd())
+		return fmt.Errorf("start %s: %w: %w; the end of its log:\n%s", p.name, err, last, p.logTail())
 	}
 	return err
 }
@@ -85,7 +85,7 @@ func (p *process) run() error {
 	}
 	exited := make(chan struct{})
 	go func() {
-		_ = cmd.Wait() // failure looks at cmd.ProcessState
+		_ = cmd.Wait() // exitError looks at cmd.ProcessState
 		close(exited)
 	}()
 	p.cmd, p.exited, p.stopped = cmd, exited, false
@@ -116,8 +116,8 @@ func (p *process) stop() {
 	<-p.exited
 }
 
-// failure is nil unless the process has ended by itself.
-func (p *process) failure() error {
+// exitError is nil unless the process has ended by itself.
+func (p *process) exitError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.cmd == nil || p.stopped {
@@ -128,7 +128,7 @@ func (p *process) failure() error {
 	default:
 		return nil
 	}
-	log := p.logEnd()
+	log := p.logTail()
 	err := fmt.Errorf("%s has ended (%s); the end of its log:\n%s", p.name, p.cmd.ProcessState, log)
 	if strings.Contains(log, "address already in use") {
 		return fmt.Errorf("%w: %w", errPortTaken, err)
@@ -138,7 +138,7 @@ func (p *process) failure() error {
 
 func (p *process) logFile() string { return filepath.Join(p.dir, p.name+".log") }
 
-func (p *process) logEnd() string {
+func (p *process) logTail() string {
 	log, err := os.ReadFile(p.logFile())
 	if err != nil {
 		return err.Error()

@@ -7,8 +7,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/progress"
 )
 
-// announce logs what is being done, at once and then every 15 seconds, until done is called.
-func announce(out *log.Logger, what string) (done func()) {
+// logProgress logs what is being done, at once and then every 15 seconds, until done is called.
+func logProgress(out *log.Logger, what string) (done func()) {
 	out.Print(what)
 	start := time.Now()
 	return progress.Start(func() { out.Printf("still %s, for %.0f s", what, time.Since(start).Seconds()) })

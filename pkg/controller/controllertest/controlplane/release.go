@@ -68,13 +68,13 @@ func pinnedRelease(cache string) release {
 
 // download gets those of the programs that Kubernetes publishes.
 func (r release) download(ctx context.Context, names []string, out *log.Logger) error {
-	folder := fmt.Sprintf("%s/%s/bin/%s/%s/", r.server, r.version, runtime.GOOS, runtime.GOARCH)
+	baseURL := fmt.Sprintf("%s/%s/bin/%s/%s/", r.server, r.version, runtime.GOOS, runtime.GOARCH)
 	sums := map[string]string{}
 	for _, name := range names {
 		if !isPublished(name, runtime.GOOS) {
 			continue
 		}
-		sum, err := r.checksum(ctx, folder+name+".sha256")
+		sum, err := r.checksum(ctx, baseURL+name+".sha256")
 		if err != nil {
 			return err
 		}
@@ -83,15 +83,15 @@ func (r release) download(ctx context.Context, names []string, out *log.Logger) 
 	if len(sums) == 0 {
 		return nil
 	}
-	defer announce(out, fmt.Sprintf("downloading Kubernetes %s from %s", r.version, r.server))()
+	defer logProgress(out, fmt.Sprintf("downloading Kubernetes %s from %s", r.version, r.server))()
 	for name, want := range sums {
 		err := r.install(name, func(file *os.File) error {
 			hash := sha256.New()
-			if err := r.fetch(ctx, folder+name, io.MultiWriter(file, hash)); err != nil {
+			if err := r.fetch(ctx, baseURL+name, io.MultiWriter(file, hash)); err != nil {
 				return err
 			}
 			if got := hex.EncodeToString(hash.Sum(nil)); got != want {
-				return fmt.Errorf("%s%s has the checksum %s, not %s", folder, name, got, want)
+				return fmt.Errorf("%s%s has the checksum %s, not %s", baseURL, name, got, want)
 			}
 			return nil
 		})
@@ -154,7 +154,7 @@ func (r release) compile(ctx context.Context, names []string, out *log.Logger) e
 
 	linkerFlags := "-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=" + r.version
 	for n, name := range names {
-		done := announce(out, fmt.Sprintf("compiling %s (%d of %d)", name, n+1, len(names)))
+		done := logProgress(out, fmt.Sprintf("compiling %s (%d of %d)", name, n+1, len(names)))
 		err := r.install(name, func(file *os.File) error {
 			build := goCommand(ctx, module, "build", "-o", file.Name(), linkerFlags, mainPackages[name])
 			if output, err := build.CombinedOutput(); err != nil {

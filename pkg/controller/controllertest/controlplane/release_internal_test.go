@@ -53,7 +53,7 @@ func TestDownload(t *testing.T) {
 	}
 }
 
-func TestPublishedPrograms(t *testing.T) {
+func TestPublishedBinaries(t *testing.T) {
 	for goos, want := range map[string][]string{
 		"linux":  {"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl"},
 		"darwin": {"kubectl"},

@@ -38,7 +38,7 @@ import (
 // Proxy is a running proxy.
 type Proxy struct {
 	address string // host and port
-	identity
+	servingCert
 
 	mu          sync.Mutex
 	server      *http.Server
@@ -70,8 +70,8 @@ func connectionOf(r *http.Request) *connection {
 	return r.Context().Value(connectionKey{}).(*connection)
 }
 
-// discard silences net/http, which would log every fault that a test causes.
-var discard = log.New(io.Discard, "", 0)
+// discardLog silences net/http, which would log every fault that a test causes.
+var discardLog = log.New(io.Discard, "", 0)
 
 // Start starts a proxy for the API server and the user of config. It runs until Close. A wrapper of config's transport sees
 // each request that the rules let pass.
@@ -84,26 +84,26 @@ func Start(config *rest.Config) (*Proxy, error) {
 	if err := p.Route(config); err != nil {
 		return nil, err
 	}
-	if p.identity, err = sharedIdentity(); err != nil {
+	if p.servingCert, err = sharedServingCert(); err != nil {
 		return nil, err
 	}
 	return p, p.Up()
 }
 
-// identity is what a proxy presents to its clients, and what they need to trust it.
-type identity struct {
+// servingCert is what a proxy presents to its clients, and what they need to trust it.
+type servingCert struct {
 	certificate tls.Certificate
 	ca          []byte
 }
 
-// sharedIdentity serves all proxies of a process: RSA keys are expensive, and a test may start hundreds of proxies.
-var sharedIdentity = sync.OnceValues(func() (identity, error) {
+// sharedServingCert serves all proxies of a process: RSA keys are expensive, and a test may start hundreds of proxies.
+var sharedServingCert = sync.OnceValues(func() (servingCert, error) {
 	ca, key, err := cert.GenerateSelfSignedCertKey("127.0.0.1", nil, nil)
 	if err != nil {
-		return identity{}, err
+		return servingCert{}, err
 	}
 	certificate, err := tls.X509KeyPair(ca, key)
-	return identity{certificate, ca}, err
+	return servingCert{certificate, ca}, err
 })
 
 // Config returns a configuration for clients of the proxy.
@@ -140,7 +140,7 @@ func (p *Proxy) Up() error {
 	server := &http.Server{
 		Handler:     http.HandlerFunc(p.serve),
 		TLSConfig:   &tls.Config{Certificates: []tls.Certificate{p.certificate}},
-		ErrorLog:    discard,
+		ErrorLog:    discardLog,
 		ConnContext: p.accept,
 		ConnState:   p.forgetIfClosed,
 	}
@@ -209,7 +209,7 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	forward := httputil.ReverseProxy{
 		Rewrite:   func(out *httputil.ProxyRequest) { out.SetURL(connectionOf(r).backend.url) },
 		Transport: roundtrip.Func(p.roundTrip),
-		ErrorLog:  discard,
+		ErrorLog:  discardLog,
 		ModifyResponse: func(response *http.Response) error {
 			if response.StatusCode == http.StatusSwitchingProtocols { // The server will not report its end.
 				context.AfterFunc(r.Context(), func() { p.forgetIfClosed(connectionOf(r).conn, http.StateClosed) })
@@ -231,7 +231,7 @@ func (p *Proxy) roundTrip(r *http.Request) (*http.Response, error) {
 	if IsWatch(r) {
 		return p.watch(r)
 	}
-	rules := p.arrive(r, nil)
+	rules := p.registerRequest(r, nil)
 	if err := delay(r.Context(), rules, time.Now()); err != nil {
 		return nil, err
 	}

@@ -89,8 +89,8 @@ func (p *Proxy) extendToConnections(r *rule) {
 	r.Match = func(request *http.Request) bool { return connections[connectionOf(request)] }
 }
 
-// arrive counts a new request and returns the rules for it. If it is a watch, w also gets the rules that are added later.
-func (p *Proxy) arrive(request *http.Request, w *watch) (rules []*rule) {
+// registerRequest counts a new request and returns the rules for it. If it is a watch, w also gets the rules that are added later.
+func (p *Proxy) registerRequest(request *http.Request, w *watch) (rules []*rule) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.counts.Requests++

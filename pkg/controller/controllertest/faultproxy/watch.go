@@ -53,14 +53,14 @@ type event struct {
 	arrived time.Time
 }
 
-// backlog is how many events of a watch the proxy holds back. The package doc names it among the limits.
-const backlog = 256
+// maxBufferedEvents is how many events of a watch the proxy holds back. The package doc names it among the limits.
+const maxBufferedEvents = 256
 
 // watch answers a request for a watch.
 func (p *Proxy) watch(r *http.Request) (*http.Response, error) {
 	receiving, end := context.WithCancelCause(r.Context())
-	w := &watch{request: r, end: end, events: make(chan event, backlog)}
-	rules := p.arrive(r, w)
+	w := &watch{request: r, end: end, events: make(chan event, maxBufferedEvents)}
+	rules := p.registerRequest(r, w)
 	context.AfterFunc(r.Context(), func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -138,7 +138,7 @@ func (p *Proxy) deliver(w *watch, client io.WriteCloser) {
 		case <-ctx.Done():
 			return
 		}
-		if err := p.holdBack(w, e); err != nil {
+		if err := p.waitForRules(w, e); err != nil {
 			return // the client has gone
 		}
 		if e.data == nil {
@@ -150,8 +150,8 @@ func (p *Proxy) deliver(w *watch, client io.WriteCloser) {
 	}
 }
 
-// holdBack waits until all rules of a watch allow an event, including the rules that are added meanwhile.
-func (p *Proxy) holdBack(w *watch, e event) error {
+// waitForRules waits until all rules of a watch allow an event, including the rules that are added meanwhile.
+func (p *Proxy) waitForRules(w *watch, e event) error {
 	for passed := 0; ; {
 		remaining := p.rulesOf(w)[passed:] // rules are only ever appended
 		if len(remaining) == 0 {
