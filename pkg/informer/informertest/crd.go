@@ -19,7 +19,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/yamlstream"
 )
 
-// crdSpec is what we need of a CustomResourceDefinition, whose own Go type is in a module of server code.
+// crdSpec holds the parts of a CustomResourceDefinition's spec that this package needs. The
+// upstream type is not used, because importing it would add a dependency on API server code.
 type crdSpec struct {
 	Group string `json:"group"`
 	Names struct {
@@ -39,7 +40,8 @@ type crdVersion struct {
 	} `json:"schema"`
 }
 
-// typeAndKind returns the struct type of object, and its kind. The group and the version are empty unless object has them.
+// typeAndKind returns the struct type of object and its GroupVersionKind. The kind defaults to the
+// name of the Go type. The group and version are empty unless object sets APIVersion.
 func typeAndKind(object runtime.Object) (reflect.Type, schema.GroupVersionKind, error) {
 	value := reflect.ValueOf(object)
 	if _, untyped := object.(runtime.Unstructured); untyped || value.Kind() != reflect.Pointer || value.IsNil() {
@@ -50,8 +52,9 @@ func typeAndKind(object runtime.Object) (reflect.Type, schema.GroupVersionKind, 
 	return goType, kind, nil
 }
 
-// versionsFor returns the version of kind if it has one. Otherwise it returns the versions whose objects reach the Go type
-// unconverted, the type's own first.
+// versionsFor returns the CRD versions to check against goType. If kind specifies a version, only
+// that version is returned. Otherwise the name of goType's package (for example "v1") selects the
+// first version. The remaining served versions follow, unless the CRD has a conversion webhook.
 func (crd crdSpec) versionsFor(goType reflect.Type, kind schema.GroupVersionKind) ([]crdVersion, error) {
 	own := cmp.Or(kind.Version, path.Base(goType.PkgPath()))
 	onlyOwn := kind.Version != "" || (crd.Conversion.Strategy == "Webhook" && len(crd.Versions) > 1)
@@ -77,7 +80,8 @@ func (crd crdSpec) versionsFor(goType reflect.Type, kind schema.GroupVersionKind
 	return versions, nil
 }
 
-// readCRD returns the one CRD of a kind in a file. An empty group matches any.
+// readCRD returns the CRD for the given kind from file. An empty group matches every group. It
+// returns an error unless exactly one CRD matches.
 func readCRD(file string, kind schema.GroupKind) (crdSpec, error) {
 	crds, err := readCRDs(file)
 	if err != nil {
@@ -98,7 +102,7 @@ func readCRD(file string, kind schema.GroupKind) (crdSpec, error) {
 	return matches[0], nil
 }
 
-// readCRDs returns all CRDs in a file, and skips its other documents.
+// readCRDs returns all CRDs in file. It skips documents of other kinds.
 func readCRDs(file string) ([]crdSpec, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
@@ -125,7 +129,8 @@ func readCRDs(file string) ([]crdSpec, error) {
 	return crds, nil
 }
 
-// toJSON is for values that came from JSON or are made of its types, which cannot fail.
+// toJSON encodes value as JSON. It ignores the error, because callers pass only plain JSON types
+// (maps, slices, strings, numbers and booleans), which can always be encoded.
 func toJSON(value any) []byte {
 	data, _ := json.Marshal(value)
 	return data

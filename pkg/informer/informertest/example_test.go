@@ -21,10 +21,10 @@ type Backup struct {
 }
 
 func ExampleCheckCRD() {
-	t := printer{} // in a test, its *testing.T
+	t := printer{} // In a real test, use the *testing.T.
 
 	informertest.CheckCRD(t, "testdata/backups.yaml", &Backup{},
-		"spec.every", // known: our webhook refuses what does not parse
+		"spec.every", // This field is known: a webhook rejects invalid durations.
 	)
 
 	// Output:

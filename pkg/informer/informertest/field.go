@@ -12,23 +12,37 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/spec"
 )
 
-// field is a place in an object, with its schema.
+// field describes one field of a custom resource, including its path, its schema and its Go type.
 type field struct {
-	path       string // empty for the object itself
-	schema     *spec.Schema
-	objectWith func(value any) any // returns a whole object that has the value here
-	maxValues  float64             // how many values one object can have here; infinite in a list or map without a bound
+	// path is the path of the field, for example "spec.steps[*]". It is empty for the root object.
+	path   string
+	schema *spec.Schema
+	// objectWith returns a complete object in which this field is set to the given value.
+	objectWith func(value any) any
+	// maxValues is the maximum number of times that this field can occur in one object. It is
+	// infinite inside an unbounded list or map.
+	maxValues float64
 
-	goType       reflect.Type   // never a pointer; nil if the Go type has no such field
-	enclosing    kubernetesType // the type of Kubernetes that the field is inside of, if any
-	inConditions bool           // whether it is in a list of metav1.Condition, which a marker on the list can reach
+	// goType is the Go type of the field, with pointers removed. It is nil if the field exists only
+	// in the schema.
+	goType reflect.Type
+	// enclosing is the Kubernetes type that contains the field, or the zero value.
+	enclosing kubernetesType
+	// inConditions is true inside a list of metav1.Condition. A marker on that list can validate
+	// the field, even though Kubernetes defines the type.
+	inConditions bool
 
-	rules          []string // the CEL rules about this field, written with it as self
-	ancestorRules  []string // the CEL rules of its ancestors
-	hasUnknownRule bool     // whether a rule that we cannot evaluate may be about this field
+	// rules holds the CEL rules that apply to this field, rewritten so that self is the field.
+	rules []string
+	// ancestorRules holds the CEL rules of all ancestors of the field.
+	ancestorRules []string
+	// hasUnknownRule is true if a CEL rule that this package cannot evaluate might apply to the
+	// field.
+	hasUnknownRule bool
 }
 
-// child returns a field below f. wrap makes a value of f from a value of the child.
+// child returns a field that is nested directly in f. The wrap function takes a value of the child
+// and returns a value of f that contains it.
 func (f field) child(path string, s *spec.Schema, goType reflect.Type, wrap func(any) any) field {
 	c := field{
 		path: path, schema: s, maxValues: f.maxValues,
@@ -43,12 +57,15 @@ func (f field) child(path string, s *spec.Schema, goType reflect.Type, wrap func
 	return c
 }
 
-// property returns a field of the object f, in which it stands beside the siblings.
+// property returns the field for the named property of the object f. siblings holds the other
+// properties to set in f whenever a value is tried in the returned field.
 func (f field) property(name string, siblings map[string]any) field {
 	s := f.schema.Properties[name]
 	goType, inlined := propertyType(f.goType, name)
 	c := f.child(strings.TrimPrefix(f.path+"."+name, "."), &s, goType, func(value any) any { return withProperty(siblings, name, value) })
-	c.enclosing = c.enclosing.outermost(inlined, c.path) // not f.path, whose entry would also cover the fields that are not inlined
+	// Use c.path, because listing f.path as known would also hide the findings in fields that are
+	// not inlined.
+	c.enclosing = c.enclosing.outermost(inlined, c.path)
 	for _, rule := range f.rules {
 		if strings.Contains(rule, "self."+name) {
 			c.rules = append(c.rules, strings.ReplaceAll(rule, "self."+name, "self"))
@@ -62,8 +79,9 @@ func (f field) property(name string, siblings map[string]any) field {
 	return c
 }
 
-// namesProperty reports whether a CEL rule may read a property, which it can do only by that property's name. CEL escapes
-// keywords and some characters in a name.
+// namesProperty reports whether a CEL rule mentions the named property. A rule cannot read a
+// property without mentioning it. The check takes into account that CEL escapes keywords and some
+// characters in property names.
 func namesProperty(rule, name string) bool {
 	escaped := strings.NewReplacer("__", "__underscores__", ".", "__dot__", "-", "__dash__", "/", "__slash__").Replace(name)
 	words := identifier.FindAllString(rule, -1)
@@ -72,7 +90,8 @@ func namesProperty(rule, name string) bool {
 
 var identifier = regexp.MustCompile(`\w+`)
 
-// element returns the items of a list or the values of a map, and false if f is neither.
+// element returns the field that represents the items of the list f or the values of the map f. It
+// returns false if f is neither a list nor a map.
 func (f field) element() (field, bool) {
 	var c field
 	path, goType := f.path+"[*]", elementType(f.goType)
@@ -98,15 +117,17 @@ func boundOf(limit *int64) float64 {
 	return float64(*limit)
 }
 
-// isResource reports whether the API server itself validates apiVersion, kind and metadata of the field.
+// isResource reports whether f is the root object or an embedded resource. The API server validates
+// the apiVersion, kind and metadata of such an object regardless of the schema.
 func (f field) isResource() bool { return f.path == "" || hasExtension(f.schema, embeddedResource) }
 
-// isMetaField reports whether a property of f is one that the API server itself validates.
+// isMetaField reports whether name is the apiVersion, kind or metadata property of a resource. The
+// API server validates these properties regardless of the schema.
 func (f field) isMetaField(name string) bool {
 	return f.isResource() && (name == "apiVersion" || name == "kind" || name == "metadata")
 }
 
-// withProperty returns a copy of object that has one more property.
+// withProperty returns a shallow copy of object with the named property set to value.
 func withProperty(object map[string]any, name string, value any) map[string]any {
 	result := map[string]any{}
 	maps.Copy(result, object)

@@ -18,12 +18,15 @@ import (
 const (
 	marker = "+kubebuilder:validation:"
 
-	// The digits are limited so that no sum overflows, and no exponent takes long to parse.
+	// These patterns limit the number of digits, so that a duration cannot overflow and an exponent
+	// cannot take long to parse.
 	durationPattern  = `^(0|-?([0-9]{1,5}(\.[0-9]{1,9})?h|[0-9]{1,7}(\.[0-9]{1,9})?m|[0-9]{1,9}(\.[0-9]{1,9})?(s|ms|us|µs|ns)){1,4})$`
 	quantityPattern  = `^[+-]?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$`
 	microTimePattern = `:[0-9]{2}\.[0-9]{6}(Z|[+-][0-9]{2}:[0-9]{2})$`
 )
 
+// newFinding returns the finding for a value of f that failed to decode with err. The valid
+// argument is a value of f that decodes successfully, or nil.
 func newFinding(f field, value, valid any, err error) finding {
 	goType := failedType(err)
 	reason := rawOf(f.objectWith(value)).Describe(err).Reason
@@ -45,12 +48,16 @@ func newFinding(f field, value, valid any, err error) finding {
 	}
 }
 
-// maxValuesForRule is for how many values any rule that we suggest stays well within the API server's cost limit.
+// maxValuesForRule is the maximum number of values that a suggested CEL rule should validate in one
+// object. Up to this number, every suggested rule stays well within the API server's cost limit.
 const maxValuesForRule = 100_000
 
-// isTooCostly reports whether a marker has a CEL rule for which the API server may refuse the CRD. It multiplies the cost of a rule
-// by the bounds of the lists and maps around the field. If one has no bound, it takes as many values as fit into a request, which
-// only formatRule is cheap enough for.
+// isTooCostly reports whether the marker in line contains a CEL rule that might exceed the API
+// server's cost limit when it is added to f.
+//
+// The API server multiplies the cost of a rule by the maximum sizes of the lists and maps that
+// contain the field. For an unbounded list or map, it assumes as many values as fit into a request.
+// Only formatRule is cheap enough in that case.
 func (f field) isTooCostly(line string) bool {
 	if math.IsInf(f.maxValues, 1) {
 		return strings.Contains(line, int32Rule)
@@ -58,7 +65,8 @@ func (f field) isTooCostly(line string) bool {
 	return strings.Contains(line, "XValidation") && f.maxValues > maxValuesForRule
 }
 
-// failedType returns the Go type that has failed to decode a value, or nil if err does not say, as after a panic.
+// failedType returns the Go type that failed to decode a value. It returns nil if err does not name
+// a type, for example after a panic.
 func failedType(err error) reflect.Type {
 	semantic, ok := errors.AsType[*json.SemanticError](err)
 	if !ok || semantic.GoType == nil {
@@ -70,7 +78,8 @@ func failedType(err error) reflect.Type {
 	return semantic.GoType
 }
 
-// suggestFix returns the markers that refuse a value which goType cannot decode, or a sentence if no marker would do.
+// suggestFix returns the kubebuilder markers that make the CRD reject value, which goType cannot
+// decode. If no marker helps, it returns a sentence of advice instead.
 func suggestFix(f field, value any, goType reflect.Type) []string {
 	s := f.schema
 	_, isList := value.([]any)
@@ -84,7 +93,7 @@ func suggestFix(f field, value any, goType reflect.Type) []string {
 		return []string{"remove +kubebuilder:pruning:PreserveUnknownFields and " + marker + "Schemaless, " +
 			"or make the Go field a runtime.RawExtension and decode it in Reconcile"}
 	case goType == reflect.TypeFor[metav1.Time]() && f.inConditions:
-		// The field of metav1.Condition is not the user's to mark.
+		// Users cannot add markers to the fields of metav1.Condition, so the rule goes on the list.
 		rule := strings.Replace(formatRule, "self", "self.lastTransitionTime", 1)
 		return []string{fmt.Sprintf(`%sitems:XValidation:rule=%q,message="lastTransitionTime must be a valid date-time"`, marker, rule),
 			"(on the list of conditions)"}
@@ -110,10 +119,15 @@ func suggestFix(f field, value any, goType reflect.Type) []string {
 	return markersOfKind(goType)
 }
 
+// formatRuleMarker returns an XValidation marker (without the kubebuilder prefix) that rejects
+// strings that are malformed for the given format.
 func formatRuleMarker(format string) string {
 	return fmt.Sprintf(`XValidation:rule=%q,message="must be a string of the format %s"`, formatRule, format)
 }
 
+// markersOfKind returns the kubebuilder markers that restrict a field to the values that t can
+// hold, based on the reflect.Kind of t. For other kinds, such as structs, it returns advice
+// instead.
 func markersOfKind(t reflect.Type) []string {
 	switch zero := reflect.Zero(t); {
 	case zero.CanInt() && t.Bits() == 64:
@@ -123,7 +137,9 @@ func markersOfKind(t reflect.Type) []string {
 		return markers("Type=integer", fmt.Sprint("Minimum=", -limit), fmt.Sprint("Maximum=", limit-1))
 	case zero.CanUint() && t.Bits() == 64:
 		return markers("Type=integer", "Minimum=0")
-	case zero.CanUint() && t.Bits() == 32: // with controller-gen's "format: int32", this maximum would refuse every value
+	case zero.CanUint() && t.Bits() == 32:
+		// controller-gen generates "format: int32" for a uint32. Override the format, because this
+		// maximum combined with int32 would reject every value.
 		return markers("Type=integer", "Format=int64", "Minimum=0", "Maximum=4294967295")
 	case zero.CanUint():
 		return markers("Type=integer", "Minimum=0", fmt.Sprint("Maximum=", 1<<t.Bits()-1))

@@ -36,7 +36,7 @@ func (p *panicky) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// union has an UnmarshalJSON that counts on a field.
+// union has an UnmarshalJSON method that requires the Type field.
 type union struct {
 	Type string `json:"type"`
 	Size int8   `json:"size"`

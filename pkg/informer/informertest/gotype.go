@@ -11,14 +11,17 @@ import (
 	"github.com/go-json-experiment/json"
 )
 
-// kubernetesType is a place where the resource uses a type of Kubernetes, to whose fields it can add no markers. The zero value is
-// no such place.
+// kubernetesType records where a custom resource uses a Go type that Kubernetes defines, such as
+// corev1.PodTemplateSpec. The author of the CRD cannot add kubebuilder markers to the fields of
+// such a type. The zero value means that no Kubernetes type is involved.
 type kubernetesType struct {
 	goType     reflect.Type
-	knownEntry string // for the list of known fields
+	knownEntry string // the path to pass to CheckCRD as a known field
 }
 
-// outermost returns the embedding of what is inside the type t at path. The outermost one counts.
+// outermost returns the outermost Kubernetes type around the fields of t, where t is the Go type at
+// the given path. It returns k if k is already set. Otherwise it returns t if t is a Kubernetes
+// type, and the zero value if not.
 func (k kubernetesType) outermost(t reflect.Type, path string) kubernetesType {
 	if k.goType != nil || !isKubernetesType(t) {
 		return k
@@ -29,8 +32,8 @@ func (k kubernetesType) outermost(t reflect.Type, path string) kubernetesType {
 	return kubernetesType{goType: t, knownEntry: path}
 }
 
-// isKubernetesType reports whether Kubernetes decides the schema of what is inside t. It does not for a type that decodes itself,
-// such as a RawExtension.
+// isKubernetesType reports whether Kubernetes defines both t and the schema of its contents. It
+// returns false for types with a custom decoder, such as runtime.RawExtension.
 func isKubernetesType(t reflect.Type) bool {
 	if t == nil {
 		return false
@@ -43,8 +46,9 @@ func hasCustomDecoder(t reflect.Type) bool {
 	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// propertyType returns the type into which t decodes a property, or nil if there is none. If the property belongs to a type of
-// Kubernetes that t inlines, it returns that too.
+// propertyType returns the Go type of the named JSON property of t, or nil if t has no such
+// property. If the property comes from a Kubernetes struct that is inlined in t, the second result
+// is the type of that struct.
 func propertyType(t reflect.Type, name string) (property, inlined reflect.Type) {
 	if t == nil || t.Kind() != reflect.Struct {
 		return elementType(t), nil
@@ -69,7 +73,8 @@ func propertyType(t reflect.Type, name string) (property, inlined reflect.Type) 
 	return nil, nil
 }
 
-// elementType returns the type of the items of a list or the values of a map, or nil if t is neither.
+// elementType returns the element type of a slice, array or map, with pointers removed. It returns
+// nil for all other types.
 func elementType(t reflect.Type) reflect.Type {
 	if t == nil || (t.Kind() != reflect.Slice && t.Kind() != reflect.Array && t.Kind() != reflect.Map) {
 		return nil
@@ -89,7 +94,7 @@ func tagName(f reflect.StructField) string {
 	return name
 }
 
-// jsonNames returns the JSON names of the fields of t and of all types in it.
+// jsonNames returns the sorted JSON names of all struct fields in t, at any depth.
 func jsonNames(t reflect.Type) []string {
 	names, seen := map[string]bool{}, map[reflect.Type]bool{}
 	var visit func(reflect.Type)

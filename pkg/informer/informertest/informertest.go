@@ -1,29 +1,40 @@
-// Package informertest finds the values that a CustomResourceDefinition admits and its Go type cannot decode.
+// Package informertest finds values that a CustomResourceDefinition accepts but that its Go type
+// cannot decode.
 //
-// One stored object with such a value stops every informer of client-go for that resource. The informers of package
-// informer survive it, but cannot reconcile it. [CheckCRD] finds the field in a unit test, without a cluster:
+// A single stored object with such a value stops every client-go informer for that resource. The
+// informers of package informer keep running, but a controller still cannot reconcile that object.
+// [CheckCRD] finds the affected fields in a unit test, without a cluster:
 //
 //	func TestCRD(t *testing.T) {
 //		informertest.CheckCRD(t, "../../config/crd/bases/example.com_backups.yaml", &v1.Backup{})
 //	}
 //
-// For each field it tries common mistakes, the bounds and the enum of the schema, and strings that match the pattern.
-// The API server's validator, from k8s.io/kube-openapi, decides whether a value is admitted, and the informers' decoder
-// whether it decodes. That decoder agrees with client-go's, except that it refuses a Quantity that takes hours to parse.
-// Every run tries the same values.
+// For each field, CheckCRD tries common mistakes, the bounds and enum values of the schema, and
+// strings that match the schema's pattern. Every run tries the same values. The API server's
+// validator (from k8s.io/kube-openapi) decides whether the CRD accepts a value, and the decoder of
+// package informer decides whether the value can be decoded. That decoder behaves like the decoder
+// of client-go, except that it rejects a Quantity that would take hours to parse.
+//
+// A field that accepts an undecodable value is called a finding.
 //
 // # Limits
 //
-//   - It searches, and proves nothing: it can miss the one string that a type's own UnmarshalJSON refuses.
-//   - It evaluates no CEL rules but those that it suggests. A finding is "unconfirmed" if the field has another rule, or
-//     if a rule of an ancestor names it. The failure then says how to ask an API server.
-//   - Each rule that it suggests is within the API server's cost limit for one rule. It does not add up the costs of all
-//     rules in the CRD, whose limit is ten times as high.
-//   - It takes every type but Kubernetes' own for one that you can add markers to.
-//   - It knows nothing of webhooks and admission policies, or of objects that were stored under an earlier schema.
-//   - It changes one field at a time, and does not see an allOf, anyOf, oneOf or not of the field's ancestors.
-//   - It validates as Kubernetes 1.37 does. Versions before 1.36 ignore the formats int32 and float, so there such a field
-//     also needs a Minimum and a Maximum.
+//   - CheckCRD tries only a sample of values, so a passing test is not a proof. For example, it can
+//     miss the only string that a custom UnmarshalJSON method rejects.
+//   - It evaluates only the CEL rules that it suggests itself. A finding is reported as
+//     "unconfirmed" if the field has any other rule, or if a rule on an ancestor mentions the
+//     field. The failure message then explains how to check the value with a real API server.
+//   - Each suggested rule stays within the API server's cost limit for a single rule. CheckCRD does
+//     not check the total cost of all rules in the CRD. The limit for the total is ten times as
+//     high.
+//   - It assumes that you can add kubebuilder markers to every Go type, except for the types that
+//     Kubernetes defines.
+//   - It does not consider webhooks, admission policies, or objects that were stored under an
+//     earlier schema.
+//   - It changes one field at a time, and it ignores allOf, anyOf, oneOf and not constraints on the
+//     field's ancestors.
+//   - It validates like Kubernetes 1.37. Versions before 1.36 ignore the formats int32 and float,
+//     so on those versions a field with either format also needs a Minimum and a Maximum.
 package informertest
 
 import (
@@ -35,27 +46,37 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// CheckCRD fails the test if the CRD admits a value that the type of object cannot decode. Each field with such a value is
-// one finding, and each finding is in exactly one failure:
+// CheckCRD fails the test if the CRD in file accepts a value that the Go type of object cannot
+// decode. Each field that accepts such a value is called a finding. The findings are grouped into
+// test failures as follows:
 //
-//   - A value that a person may well write, such as "1d" for a metav1.Duration, comes first. Its failure has the field, the
-//     value, the decode error and the markers that would refuse the value.
-//   - Fields that admit only improbable values, such as 2147483648 for an IntOrString, share one failure for each kind of
-//     value. It lists the fields and their markers.
-//   - Fields inside a type of Kubernetes, such as a pod template, share one failure for each type. No marker can be added
-//     there, so it has their number and the entries that make them known.
+//   - If a user is likely to write the value, such as "1d" for a metav1.Duration, the field gets
+//     its own failure. These failures come first. Each shows the field, the value, the decode
+//     error, and the kubebuilder markers that would reject the value.
+//   - If the value is improbable, such as 2147483648 for an IntOrString, the field is grouped with
+//     other fields that accept the same kind of value. The failure lists the fields and the markers
+//     to add.
+//   - If the field is inside a Kubernetes type, such as a pod template, it is grouped with the
+//     other fields of that type. You cannot add markers to such a type, so the failure shows the
+//     number of fields and the paths to pass in known.
 //
-// The file is YAML or JSON, and may have other documents. The CRD is the one whose kind is the name of the Go type, or the
-// Kind of object if that is set. If object has an APIVersion, only that version is checked, and the CRD must serve it.
-// Otherwise all served versions are, because an object that is written in one is read in the others; or, if the CRD names
-// a conversion webhook, only the version that the type's package is named after. Nothing else in object is read.
+// The file is YAML or JSON, and it can contain other documents. CheckCRD uses the CRD whose kind
+// matches the Kind of object. If Kind is unset, it defaults to the name of the Go type. CheckCRD
+// reads only Kind and APIVersion from object.
 //
-// The known fields do not fail the test. They are written as in the failures, such as "spec.steps[*].timeout", where [*]
-// is any item of a list or value of a map. An entry covers the fields below it too, so "status" covers the whole status.
-// An entry without a finding fails the test, so that it cannot hide a later one.
+// If APIVersion is set, only that version is checked, and the CRD must serve it. Otherwise all
+// served versions are checked, because an object that is written in one version can be read in
+// every other version. The exception is a CRD with a conversion webhook. In that case, only the
+// version that matches the name of the Go type's package is checked.
 //
-// A file that cannot be read, or has no CRD for the type, fails the test with one error. CheckCRD never stops the test,
-// and is safe to call from parallel tests.
+// The known arguments list fields whose findings do not fail the test. Write each path as it
+// appears in the failures, for example "spec.steps[*].timeout", where [*] stands for every list
+// item or map value. A path also covers the fields below it, so "status" covers the whole status. A
+// path that matches no finding fails the test, so that an obsolete entry cannot hide a future
+// finding.
+//
+// If the file cannot be read or contains no CRD for the type, CheckCRD reports a single error. It
+// never calls t.FailNow, and it is safe to call from parallel tests.
 func CheckCRD(t testing.TB, file string, object runtime.Object, known ...string) {
 	t.Helper()
 	findings, err := check(file, object)
@@ -74,7 +95,8 @@ func CheckCRD(t testing.TB, file string, object runtime.Object, known ...string)
 	}
 }
 
-// check returns at most one finding for each field.
+// check returns the fields for which the CRD in file accepts a value that the Go type of object
+// cannot decode. It returns at most one finding per field, even if it checks several versions.
 func check(file string, object runtime.Object) ([]finding, error) {
 	goType, kind, err := typeAndKind(object)
 	if err != nil {
@@ -109,25 +131,36 @@ func check(file string, object runtime.Object) ([]finding, error) {
 	return findings, nil
 }
 
-// finding is a value that is admitted and does not decode.
+// finding describes a field for which the CRD accepts a value that the Go type cannot decode.
 type finding struct {
-	kindAndVersion   string // the kind and the version
-	fromOtherVersion bool   // than the one that the Go type's package is named after, when several were checked
-	field            string
-	enclosing        kubernetesType
+	// kindAndVersion names the schema that accepts the value, for example "Backup v1".
+	kindAndVersion string
+	// fromOtherVersion is true if several versions were checked and this finding's version differs
+	// from the name of the Go type's package.
+	fromOtherVersion bool
+	// field is the path of the field, for example "spec.steps[*].timeout".
+	field string
+	// enclosing is the Kubernetes type that contains the field, or the zero value.
+	enclosing kubernetesType
 
-	value         any
-	whyImprobable string // what makes the value improbable, if anything does
-	reason        string
-	fix           []string // markers, or a sentence if none would do
+	value         any      // the undecodable value
+	whyImprobable string   // empty if a user is likely to write the value
+	reason        string   // the decode error
+	fix           []string // kubebuilder markers, or advice if no marker helps
 
+	// unconfirmed is true if a CEL rule that this package cannot evaluate might reject the value.
 	unconfirmed bool
-	valid       any                 // a value that is admitted and decodes, or nil if none was found
-	objectWith  func(value any) any // returns a whole object that has a value in the field
+	// valid is a value that the CRD accepts and the Go type decodes. It is nil if no such value was
+	// found.
+	valid any
+	// objectWith returns a complete object in which the field is set to the given value.
+	objectWith func(value any) any
 }
 
+// isPlausible reports whether a user is likely to write the undecodable value.
 func (f finding) isPlausible() bool { return f.whyImprobable == "" }
 
+// isWithin reports whether the finding is at the given field path or below it.
 func (f finding) isWithin(field string) bool {
 	rest, ok := strings.CutPrefix(f.field, field)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')

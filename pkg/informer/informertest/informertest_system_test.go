@@ -69,7 +69,8 @@ func TestAPIServerAgrees(t *testing.T) {
 			if refusal, err := try("Fixed", parse(t, "value: "+test.good)["value"]); refusal != nil || err != nil {
 				t.Errorf("%s after the fix: got the refusal %v and the decode error %v, want neither", test.good, refusal, err)
 			}
-			// We evaluate the suggested CEL rules ourselves, so the API server has to vouch for all values.
+			// This package only emulates the suggested CEL rules, so check every candidate value
+			// against the real API server.
 			if !strings.Contains(string(toJSON(fixed[fieldOf(name)])), "x-kubernetes-validations") {
 				return
 			}
@@ -117,7 +118,8 @@ func TestSuggestedRulesAreWithinTheCostLimit(t *testing.T) {
 	}
 }
 
-// In both CRDs a rule refuses the undecodable object. Only the valid one tells whether that is for its timeout.
+// In both CRDs, a CEL rule rejects the undecodable object. Only a second dry run with a valid
+// timeout shows whether the timeout is the cause.
 func TestComparisonTellsAProtectedFieldFromAnIncompleteObject(t *testing.T) {
 	control := plane.ForTest(t)
 	client := kubernetes.NewForConfigOrDie(control.Config()).CoreV1().RESTClient()

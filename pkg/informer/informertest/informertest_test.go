@@ -26,7 +26,8 @@ const (
 	schemaless = `x-kubernetes-preserve-unknown-fields: true`
 )
 
-// mismatches are also tried on a real API server.
+// mismatches lists schemas that accept a value that the Go type cannot decode. The system tests
+// also try them on a real API server.
 var mismatches = map[string]struct {
 	object runtime.Object
 	schema string // of spec.value
@@ -228,7 +229,8 @@ func TestOwnVersionIsNamedAfterThePackage(t *testing.T) {
 	}
 }
 
-// Its authors validate with care, so a finding in a spec would most likely be our mistake.
+// The Gateway API CRDs are carefully validated, so a finding in a spec is most likely a bug in this
+// package.
 func TestGatewayAPI(t *testing.T) {
 	if testing.Short() {
 		t.Skip("checks every field of ten large CRDs")

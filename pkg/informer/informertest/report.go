@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// report returns the failures for the findings, the most urgent first. It reorders the findings.
+// report formats the findings as test failure messages, with the most urgent message first. It
+// sorts findings in place.
 func report(findings []finding) (failures []string) {
 	slices.SortStableFunc(findings, func(a, b finding) int {
 		return cmp.Or(
@@ -33,7 +34,9 @@ func report(findings []finding) (failures []string) {
 	return failures
 }
 
-// subject is what the failure of a finding is about. Findings with the same subject share one.
+// subject returns the key by which findings are grouped into failure messages. The key is the
+// Kubernetes type that contains the field, if there is such a type. Otherwise it is the reason why
+// the value is improbable, or, for a likely value, the path of the field.
 func (f finding) subject() string {
 	if t := f.enclosing.goType; t != nil {
 		return t.PkgPath() + "." + t.Name()
@@ -41,7 +44,7 @@ func (f finding) subject() string {
 	return cmp.Or(f.whyImprobable, f.field)
 }
 
-// String is the failure for one finding alone.
+// String returns the failure message for a single finding.
 func (f finding) String() string {
 	text := fmt.Sprintf("%s: %s admits %s, which does not decode: %s", f.field, f.kindAndVersion, toJSON(f.value), f.reason)
 	if f.unconfirmed {
@@ -50,17 +53,22 @@ func (f finding) String() string {
 	return text + "\nto refuse it:" + indent(f.fix)
 }
 
-// howToConfirm asks for two dry runs. One would prove nothing, because a rule may refuse our object for another of its fields.
+// howToConfirm returns instructions for checking whether a CEL rule rejects the undecodable value.
+// The instructions ask for two dry runs, first with a valid value and then with the undecodable
+// value. A single dry run would prove nothing, because a rule might reject the object for a
+// different field.
 func (f finding) howToConfirm() string {
 	return fmt.Sprintf("To find out, complete this object until \"kubectl apply --dry-run=server\" accepts it:\n\t%s\n"+
 		"then change only %s in %s to %s. The field is protected only if that change gets the object refused.",
 		toJSON(f.objectWith(f.valid)), toJSON(f.valid), f.field, toJSON(f.value))
 }
 
-// describeImprobable is the failure for the findings with one oddity.
+// describeImprobable returns one failure message for a group of findings whose values are
+// improbable for the same reason, for example because they exceed 32 bits.
 func describeImprobable(group []finding) string {
 	text := "improbable, " + summarize(group)
-	if i := slices.IndexFunc(group, func(f finding) bool { return f.unconfirmed }); i >= 0 { // they are sorted last
+	// Unconfirmed findings are sorted last, so group[i:] contains all of them.
+	if i := slices.IndexFunc(group, func(f finding) bool { return f.unconfirmed }); i >= 0 {
 		text += "\nunconfirmed: a CEL rule may refuse it in" + indent(knownEntries(fieldsOf(group[i:]))) + "\n" + group[i].howToConfirm()
 	}
 	for _, alike := range groupBy(group, func(f finding) string { return indent(f.fix) }) {
@@ -69,7 +77,9 @@ func describeImprobable(group []finding) string {
 	return text
 }
 
-// describeKubernetesType is the failure for the findings inside one type of Kubernetes, wherever the resource uses it.
+// describeKubernetesType returns one failure message for all findings inside the same Kubernetes
+// type, such as corev1.PodTemplateSpec. The message covers every place where the resource uses the
+// type.
 func describeKubernetesType(group []finding) string {
 	text := summarize(group)
 	if group[0].unconfirmed {
@@ -88,7 +98,8 @@ func describeKubernetesType(group []finding) string {
 	return text + indent(knownEntries(places))
 }
 
-// summarize counts the findings of one subject, and has the first as an example.
+// summarize returns the first line of the failure message for a group of findings. The line gives
+// the number of findings and shows the first finding as an example.
 func summarize(group []finding) string {
 	first, count := group[0], "1 field admits"
 	if len(group) > 1 {
@@ -105,7 +116,8 @@ func fieldsOf(findings []finding) (fields []string) {
 	return fields
 }
 
-// knownEntries returns lines of Go that name each of the fields once, to be pasted as arguments of CheckCRD.
+// knownEntries formats field paths as lines of Go string literals, sorted and without duplicates.
+// The user can paste the lines into a call of CheckCRD as its known arguments.
 func knownEntries(fields []string) (lines []string) {
 	const width = 120
 	for _, field := range slices.Compact(slices.Sorted(slices.Values(fields))) {
@@ -121,7 +133,8 @@ func knownEntries(fields []string) (lines []string) {
 
 func indent(lines []string) string { return "\n\t" + strings.Join(lines, "\n\t") }
 
-// groupBy keeps the order within each group, and orders the groups by their first findings.
+// groupBy groups the findings by key. The groups are ordered by their first finding, and the
+// findings in each group keep their original order.
 func groupBy(findings []finding, key func(finding) string) (groups [][]finding) {
 	indexes := map[string]int{}
 	for _, f := range findings {
@@ -135,6 +148,7 @@ func groupBy(findings []finding, key func(finding) string) (groups [][]finding) 
 	return groups
 }
 
+// falseFirst is a comparison function that sorts false before true.
 func falseFirst(a, b bool) int {
 	switch {
 	case a == b:

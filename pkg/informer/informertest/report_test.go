@@ -29,7 +29,7 @@ const (
 	conditionSchema = `{type: object, properties: {lastTransitionTime: ` + timeSchema + `}}`
 )
 
-// operator has a field of each kind that the report tells apart.
+// operator contains one field for each category of finding that the report distinguishes.
 type operator struct {
 	Conditions []metav1.Condition            `json:"conditions"`
 	Ended      *metav1.Time                  `json:"ended"`
@@ -62,7 +62,7 @@ func headsOf(failures []string) (heads []string) {
 	return heads
 }
 
-// entriesIn returns what the failures offer to paste.
+// entriesIn returns the field paths that the failures suggest listing as known.
 func entriesIn(failures []string) (known []string) {
 	for _, match := range regexp.MustCompile(`[\t ]"(spec\.[^"]+)",`).FindAllStringSubmatch(strings.Join(failures, "\n"), -1) {
 		known = append(known, match[1])

@@ -17,7 +17,8 @@ const (
 
 func hasExtension(s *spec.Schema, extension string) bool { return s.Extensions[extension] == true }
 
-// normalizeSchema changes a schema as the API server does before it validates with it.
+// normalizeSchema modifies s recursively in the same way as the API server does before validation.
+// For example, it removes formats that the API server does not enforce.
 func normalizeSchema(s *spec.Schema) {
 	if s == nil {
 		return
@@ -39,7 +40,8 @@ func normalizeSchema(s *spec.Schema) {
 	}
 	normalizeSchema(s.Not)
 	if s.Items != nil && s.Items.Schema != nil {
-		if hasExtension(s, preserveUnknown) { // on a list, it is about the items
+		// On a list, this extension applies to the items.
+		if hasExtension(s, preserveUnknown) {
 			s.Items.Schema.AddExtension(preserveUnknown, true)
 		}
 		normalizeSchema(s.Items.Schema)
@@ -49,7 +51,8 @@ func normalizeSchema(s *spec.Schema) {
 	}
 }
 
-// isFormatEnforced reports whether the API server checks the format. It ignores others, such as uint32, in silence.
+// isFormatEnforced reports whether the API server validates the format of s. The API server
+// silently ignores unknown formats, such as uint32.
 func isFormatEnforced(s *spec.Schema) bool {
 	switch {
 	case s.Type.Contains("integer"):
@@ -62,16 +65,18 @@ func isFormatEnforced(s *spec.Schema) bool {
 	return false
 }
 
-// admits reports whether the API server would store the value in the field, for all that we know of its CEL rules.
+// admits reports whether the API server would accept and store value in the field. It evaluates
+// only the CEL rules that this package suggests, and assumes that all other rules pass.
 func (f field) admits(value any) bool {
-	if value == nil && !f.schema.Nullable { // it is pruned
+	if value == nil && !f.schema.Nullable { // the API server prunes the null
 		return false
 	}
 	return validate.NewSchemaValidator(f.schema, nil, "", strfmt.Default).Validate(value).IsValid() &&
 		!slices.ContainsFunc(f.rules, func(rule string) bool { return ruleRejects(rule, f.schema, value) })
 }
 
-// rulesOf returns the CEL rules that apply to a new object. A transition rule does not.
+// rulesOf returns the CEL rules of s that apply when an object is created. It omits transition
+// rules (rules that use oldSelf) unless they set optionalOldSelf.
 func rulesOf(s *spec.Schema) (rules []string) {
 	validations, _ := s.Extensions["x-kubernetes-validations"].([]any)
 	for _, item := range validations {
@@ -84,19 +89,23 @@ func rulesOf(s *spec.Schema) (rules []string) {
 	return rules
 }
 
-// The CEL rules that we suggest where no other marker would do. Neither compares types with ==, for which the API server
-// estimates a cost that is beyond its limit in most lists.
+// These are the CEL rules that CheckCRD suggests when no other marker can reject a value. They
+// avoid comparing types with ==, because the estimated cost of that comparison exceeds the API
+// server's limit in most lists.
 const (
-	// The validator admits a list for any string that has a format, and "t" and "z" in a date-time. A rule that reads the
-	// field fails for both, because CEL cannot convert them.
+	// formatRule rejects two kinds of values that the OpenAPI validator accepts: a list in a string
+	// field that has a format, and a lowercase "t" or "z" in a date-time. CEL cannot convert these
+	// values, so any rule that reads the field fails.
 	formatRule = "dyn(self) != null"
-	// controller-gen refuses Minimum and Maximum on an IntOrString.
+	// int32Rule restricts the integers in an IntOrString to 32 bits. A rule is needed because
+	// controller-gen does not allow Minimum and Maximum on an IntOrString.
 	int32Rule = "type(self) in [string] || (self >= -2147483648 && self <= 2147483647)"
 )
 
 func isSuggestedRule(rule string) bool { return rule == formatRule || rule == int32Rule }
 
-// ruleRejects evaluates a suggested rule, and returns false for any other.
+// ruleRejects reports whether the CEL rule rejects value in a field with schema s. It emulates only
+// formatRule and int32Rule, and returns false for all other rules.
 func ruleRejects(rule string, s *spec.Schema, value any) bool {
 	switch value := value.(type) {
 	case []any:

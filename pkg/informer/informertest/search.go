@@ -12,13 +12,16 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
 )
 
-// search walks one schema, and tries values in each field.
+// search walks the schema of one CRD version and tries values in each field, to find values that
+// the Go type cannot decode.
 type search struct {
 	goType           reflect.Type
-	names            []string // of all fields in goType, at any depth
+	names            []string // JSON names of all fields in goType, at any depth
 	apiVersion, kind string
 }
 
+// run returns the findings for all fields of schema. It modifies schema. It returns an error if
+// even a minimal object cannot be decoded.
 func (s search) run(schema *spec.Schema) ([]finding, error) {
 	normalizeSchema(schema)
 	root := field{schema: schema, goType: s.goType, maxValues: 1, rules: rulesOf(schema), objectWith: func(value any) any { return value }}
@@ -29,7 +32,9 @@ func (s search) run(schema *spec.Schema) ([]finding, error) {
 	return s.walk(root, nil), nil
 }
 
-// walk returns the findings in f and below. An error that is the same as parentErr is not the field's fault.
+// walk searches f and its descendants for values that the schema accepts but the Go type cannot
+// decode. parentErr is the error from decoding a minimal value of f's parent, or nil. walk ignores
+// errors that equal parentErr, because f does not cause them.
 func (s search) walk(f field, parentErr error) (found []finding) {
 	smallest, _ := s.smallest(f)
 	for _, value := range plausibleFirst(f.schema, s.valuesToTry(f, smallest)) {
@@ -42,7 +47,8 @@ func (s search) walk(f field, parentErr error) (found []finding) {
 		}
 	}
 
-	// If the field has the wrong type altogether, then so has everything in it.
+	// If even the smallest value fails to decode, the field itself has the wrong type. Skip its
+	// children, because they would all report the same problem.
 	err := s.decode(f.objectWith(smallest))
 	if err != nil && len(found) > 0 {
 		return found
@@ -59,9 +65,12 @@ func (s search) walk(f field, parentErr error) (found []finding) {
 	return found
 }
 
-// valuesToTry returns the values for f itself. The schema may refuse any of them.
+// valuesToTry returns the values to try in f, including smallest (the minimal value of f). The
+// values are not validated, so the schema might reject some of them.
 func (s search) valuesToTry(f field, smallest any) []any {
-	values := []any{nil} // What is inside an object or a list has its own turn, and its own name in a finding.
+	// Objects and lists get no sample contents here. walk visits their children separately, so that
+	// each finding names the exact field.
+	values := []any{nil}
 	if !f.schema.Type.Contains("object") && !f.schema.Type.Contains("array") {
 		values = candidates(f.schema)
 	}
@@ -69,7 +78,8 @@ func (s search) valuesToTry(f field, smallest any) []any {
 	return slices.Concat(values, []any{smallest}, s.withUnknownFields(f, siblings))
 }
 
-// validLike returns a value that f admits and that decodes, of the same JSON type as like if it finds one, or else nil.
+// validLike returns a value for f that the schema accepts and the Go type decodes. It prefers a
+// value of the same JSON type as the like argument. It returns nil if it finds no valid value.
 func (s search) validLike(f field, like any) any {
 	for _, value := range candidates(f.schema) {
 		if reflect.TypeOf(value) == reflect.TypeOf(like) && f.admits(value) && s.decode(f.objectWith(value)) == nil {
@@ -82,7 +92,8 @@ func (s search) validLike(f field, like any) any {
 	return nil
 }
 
-// keepsUnknownFields reports whether the API server stores properties that the schema does not declare, without validating them.
+// keepsUnknownFields reports whether the API server stores undeclared properties of s without
+// validating them.
 func keepsUnknownFields(s *spec.Schema) bool {
 	if s.AdditionalProperties != nil {
 		return s.AdditionalProperties.Schema == nil
@@ -90,21 +101,25 @@ func keepsUnknownFields(s *spec.Schema) bool {
 	return hasExtension(s, preserveUnknown)
 }
 
-// withUnknownFields returns objects with a field that only the Go type may know, unless the API server prunes those.
+// withUnknownFields returns test values for the object field f. Each value is a copy of siblings
+// plus one property that exists in the Go type but is not declared in the schema. It returns nil if
+// the API server would prune or validate undeclared properties.
 func (s search) withUnknownFields(f field, siblings map[string]any) (objects []any) {
 	if !keepsUnknownFields(f.schema) {
 		return nil
 	}
 	for _, name := range s.names {
 		if _, declared := f.schema.Properties[name]; !declared && !f.isMetaField(name) {
-			objects = append(objects, withProperty(siblings, name, "x"), withProperty(siblings, name, true)) // few types decode both
+			// Few Go types can decode both a string and a boolean.
+			objects = append(objects, withProperty(siblings, name, "x"), withProperty(siblings, name, true))
 		}
 	}
 	return objects
 }
 
-// smallest returns a value with only what the schema requires, and whether it is harmless to the decoder. It gives a
-// type's own UnmarshalJSON the required fields that it may count on.
+// smallest returns a minimal value for f and reports whether the Go type decodes that value. The
+// value contains only the properties and items that the schema requires. They are included because
+// a custom UnmarshalJSON method might depend on them.
 func (s search) smallest(f field) (value any, decodes bool) {
 	var values []any
 	element, hasElements := f.element()
@@ -133,7 +148,8 @@ func (s search) smallest(f field) (value any, decodes bool) {
 	return values[0], false
 }
 
-// smallestObject returns an object with the properties that are required or have a default.
+// smallestObject returns a minimal value for the object field f. The value contains only the
+// properties that are required or have a default.
 func (s search) smallestObject(f field) map[string]any {
 	object := map[string]any{}
 	if f.isResource() {
@@ -144,8 +160,8 @@ func (s search) smallestObject(f field) map[string]any {
 		if f.isMetaField(name) || !isAlwaysStored {
 			continue
 		}
-		// A property that cannot decode is left out, so that it does not hide the findings of its siblings. It stays if the
-		// object does not decode without it either.
+		// Omit a property that fails to decode, so that its error does not hide the findings of its
+		// siblings. But keep the property if the object also fails to decode without it.
 		value, decodes := s.smallest(f.property(name, object))
 		if decodes || (value != nil && s.decode(f.objectWith(object)) != nil) {
 			object[name] = value
@@ -154,11 +170,13 @@ func (s search) smallestObject(f field) map[string]any {
 	return object
 }
 
+// isNewError reports whether err is non-nil and has a different message than previous.
 func isNewError(err, previous error) bool {
 	return err != nil && (previous == nil || err.Error() != previous.Error())
 }
 
-// decode decodes an object as an informer does.
+// decode decodes object into the Go type in the same way as an informer, and returns the error. A
+// panic in the decoder is returned as an error.
 func (s search) decode(object any) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

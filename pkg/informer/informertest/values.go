@@ -12,22 +12,26 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/spec"
 )
 
-// candidates returns the values to try in a field, the likeliest mistake first. The schema may refuse any of them.
+// candidates returns the values to try in a field with schema s, starting with the most likely
+// mistake. The values are not validated, so the schema might reject some of them.
 func candidates(s *spec.Schema) []any {
 	values := []any{
 		"1d", "1", "x", "", "1s", "9999999h", "1e1.5", "1e-999999999",
 		"2026-01-01T00:00:00Z", "2026-01-01t00:00:00z", "2026-01-01T00:00:00.000000Z", "2026-01-01T00:00:00.000000+99:99",
-		// One of each common format.
+		// One example of each common string format.
 		"2026-01-01", "eA==", "192.0.2.1", "2001:db8::1", "192.0.2.0/24", "00:00:5e:00:53:01", "https://example.com", "a@example.com",
 		"f47ac10b-58cc-4372-a567-0e02b2c3d479",
 		int64(1), int64(0), int64(-1), 1.5, 1e39, true, false, []any{}, []any{"x"}, map[string]any{}, nil,
 	}
-	for _, bits := range []int{7, 8, 15, 16, 31, 32} { // just beyond each integer type
+	// Add the values just outside the range of each integer type.
+	for _, bits := range []int{7, 8, 15, 16, 31, 32} {
 		values = append(values, int64(1)<<bits, -int64(1)<<bits-1)
 	}
-	values = append(values, 1.0000000001) // the validator rounds it when it looks for an integer
+	// The validator rounds this number and accepts it as an integer.
+	values = append(values, 1.0000000001)
 	for _, bound := range []*float64{s.Minimum, s.Maximum, s.MultipleOf} {
-		if bound != nil && math.Abs(*bound) < math.MaxInt64 { // the bound itself may be excluded
+		// Also try the neighbors of the bound, because the bound can be exclusive.
+		if bound != nil && math.Abs(*bound) < math.MaxInt64 {
 			values = append(values, int64(*bound), int64(*bound)+1, int64(*bound)-1, *bound+0.5)
 		}
 	}
@@ -46,7 +50,8 @@ func candidates(s *spec.Schema) []any {
 	return values
 }
 
-// plausibleFirst moves the improbable values to the end, so that none of them hides a plausible one in the same field.
+// plausibleFirst sorts the values that a user is likely to write before the improbable values. The
+// order matters because only the first undecodable value of each field is reported.
 func plausibleFirst(s *spec.Schema, values []any) []any {
 	var plausible, improbable []any
 	for _, value := range values {
@@ -65,15 +70,16 @@ var (
 	longNumber  = regexp.MustCompile(`(^|[^.\d])\d{6}`)
 )
 
-// whyImprobable names what makes it improbable that a person writes a value. It returns "" for any other value, so that one which
-// we know nothing about gets a failure of its own.
+// whyImprobable returns the reason why a user is unlikely to write value, for example "a number
+// beyond 32 bits". It returns "" if it knows no such reason, so an unrecognized value is treated as
+// likely and is reported individually.
 func whyImprobable(s *spec.Schema, value any) string {
 	text, _ := value.(string)
 	integer, _ := value.(int64)
 	number, _ := value.(float64)
 	_, isList := value.([]any)
 	switch fraction := math.Abs(number - math.Round(number)); {
-	case len(s.Enum) > 0: // the schema itself proposes it
+	case len(s.Enum) > 0: // the schema itself offers the value
 		return ""
 	case integer != int64(int32(integer)) || math.Abs(number) > math.MaxInt32:
 		return "a number beyond 32 bits"
@@ -91,8 +97,9 @@ func whyImprobable(s *spec.Schema, value any) string {
 	return ""
 }
 
-// sampleMatches returns strings that are likely to match a pattern, the shortest first. Long runs of nines are among them,
-// because a pattern that has the syntax right often admits a number that overflows.
+// sampleMatches generates strings that are likely to match the regular expression pattern, sorted
+// by length. The strings include long sequences of nines, because a pattern that checks only the
+// syntax of a number often accepts a number that overflows.
 func sampleMatches(pattern string) []string {
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if pattern == "" || err != nil {
@@ -108,9 +115,11 @@ func sampleMatches(pattern string) []string {
 	return slices.Compact(found)
 }
 
-// appendMatch appends a random match of re, in which a repetition is either as short as it can be, or longer by run.
+// appendMatch appends a random string that matches re to text. Each repetition in re (such as x* or
+// x+) is repeated either the minimum number of times or up to extra more times.
 func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, extra int) []rune {
-	least, most := 1, 1 // how often re.Sub repeats; -1 is no limit, as in syntax.Regexp
+	// re.Sub is repeated between least and most times. As in syntax.Regexp, -1 means no limit.
+	least, most := 1, 1
 	switch re.Op {
 	case syntax.OpLiteral:
 		return append(text, re.Rune...)
@@ -132,7 +141,8 @@ func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, extra int) [
 	case syntax.OpRepeat:
 		least, most = re.Min, re.Max
 	}
-	const longEnough = 100 // nested repetitions multiply
+	// Limit the total length, because nested repetitions multiply.
+	const longEnough = 100
 	wanted := least + extra*random.IntN(2)
 	if most >= 0 {
 		wanted = min(wanted, most)
@@ -148,8 +158,9 @@ func appendMatch(text []rune, re *syntax.Regexp, random *rand.Rand, extra int) [
 	return text
 }
 
-// randomRune picks from a character class, which is pairs of a first and a last rune. It stays within ASCII where it can, and half of
-// the time picks the last rune of a range, such as 9.
+// randomRune returns a random rune from a character class. The class is a list of ranges, each
+// given by its first and last rune. randomRune prefers ASCII. About half of the time it returns the
+// last rune of a range, such as 9 for [0-9].
 func randomRune(class []rune, random *rand.Rand) rune {
 	pair := 2 * random.IntN(len(class)/2)
 	first := class[pair]
