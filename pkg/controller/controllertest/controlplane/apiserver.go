@@ -20,8 +20,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/kubeconfig"
 )
 
-// makeCredentials chooses the API server's address, and writes its certificate,
-// its keys, and the administrator's token and kubeconfig.
+// makeCredentials chooses the address of the API server and writes the files that are needed for
+// authentication. These are the server's certificate and keys, and the administrator's token and
+// kubeconfig.
 func (c *ControlPlane) makeCredentials() error {
 	port, err := FreePort()
 	if err != nil {
@@ -73,9 +74,9 @@ func (c *ControlPlane) newAPIServer(port, etcdURL string) *process {
 	}
 	args := []string{
 		"--etcd-servers=" + etcdURL,
-		"--service-cluster-ip-range=10.96.0.0/16", // room for more than the default's 254 Services
+		"--service-cluster-ip-range=10.96.0.0/16", // the default range fits only 254 Services
 		"--bind-address=127.0.0.1",
-		"--advertise-address=127.0.0.1", // otherwise it needs a default route
+		"--advertise-address=127.0.0.1", // works without a default route
 		"--secure-port=" + port,
 		"--tls-cert-file=" + c.file("apiserver.crt"),
 		"--tls-private-key-file=" + c.file("apiserver.key"),
@@ -84,9 +85,9 @@ func (c *ControlPlane) newAPIServer(port, etcdURL string) *process {
 		"--service-account-issuer=https://kubernetes.default.svc",
 		"--service-account-signing-key-file=" + c.file("service-accounts.key"),
 		"--service-account-key-file=" + c.file("service-accounts.key"),
-		// Endpoints cannot have a loopback address.
+		// Endpoints cannot contain a loopback address.
 		"--endpoint-reconciler-type=none",
-		// That plugin refuses Pods until a controller has created their service account.
+		// The ServiceAccount plugin rejects Pods until a controller creates their service account.
 		"--disable-admission-plugins=ServiceAccount",
 	}
 	return c.newProcess("kube-apiserver", ready, append(args, c.config.ExtraAPIServerArgs...)...)
@@ -94,11 +95,12 @@ func (c *ControlPlane) newAPIServer(port, etcdURL string) *process {
 
 func (c *ControlPlane) file(name string) string { return filepath.Join(c.config.Dir, name) }
 
-// Config is an administrator's client configuration, without a rate limit.
+// Config returns a client configuration with administrator credentials and no client-side rate
+// limit. The caller is free to modify the result.
 func (c *ControlPlane) Config() *rest.Config { return rest.CopyConfig(c.admin) }
 
-// ServiceAccountConfig is the client configuration of a service account that
-// exists. It is valid for a day.
+// ServiceAccountConfig returns a client configuration that authenticates as the given service
+// account. The service account must already exist. The token is valid for 24 hours.
 func (c *ControlPlane) ServiceAccountConfig(ctx context.Context, namespace, name string) (*rest.Config, error) {
 	client, err := kubernetes.NewForConfig(c.admin)
 	if err != nil {
@@ -115,14 +117,15 @@ func (c *ControlPlane) ServiceAccountConfig(ctx context.Context, namespace, name
 	return config, nil
 }
 
-// KubeconfigFile is a kubeconfig with the credentials of Config.
+// KubeconfigFile returns the path of a kubeconfig file with administrator credentials.
 func (c *ControlPlane) KubeconfigFile() string { return c.file("kubeconfig") }
 
-// WriteKubeconfig writes the server and the credentials of a configuration to a
-// file, for a program that wants one.
+// WriteKubeconfig writes a kubeconfig file with the server, the CA and the bearer token of config.
+// Use it to pass a configuration to a subprocess.
 func (c *ControlPlane) WriteKubeconfig(file string, config *rest.Config) error {
 	return kubeconfig.Write(file, config, "steadwatch", "")
 }
 
-// APIServerPID is the process ID of kube-apiserver. It changes with Restore, and must not be called during one.
+// APIServerPID returns the process ID of kube-apiserver. The ID changes when Restore restarts the
+// API server. APIServerPID must not be called concurrently with Restore.
 func (c *ControlPlane) APIServerPID() int { return c.apiServer.cmd.Process.Pid }

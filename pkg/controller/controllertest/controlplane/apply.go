@@ -24,9 +24,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/yamlstream"
 )
 
-// ApplyFile calls Apply for a file, or for the files *.yaml, *.yml and *.json in a directory, in
-// alphabetical order. It skips a kustomization and all subdirectories. A directory without any such
-// file is an error.
+// ApplyFile calls Apply with the contents of the file at path. If path is a directory, it applies
+// the *.yaml, *.yml and *.json files in alphabetical order, and skips kustomization files and
+// subdirectories. It returns an error if the directory contains no files to apply.
 func (c *ControlPlane) ApplyFile(ctx context.Context, path string) error {
 	files, err := manifestFiles(path)
 	if err != nil {
@@ -67,8 +67,9 @@ func manifestFiles(path string) (files []string, _ error) {
 	return files, nil
 }
 
-// Apply does what "kubectl apply --server-side --force-conflicts" does with YAML
-// documents. It waits until the resource of a CustomResourceDefinition is served.
+// Apply applies the given YAML documents, like "kubectl apply --server-side --force-conflicts".
+// After it applies a CustomResourceDefinition, it waits up to a minute until the new resource is
+// served.
 func (c *ControlPlane) Apply(ctx context.Context, documents []byte) error {
 	client, err := dynamic.NewForConfig(c.admin)
 	if err != nil {
@@ -117,8 +118,8 @@ func (a *applier) apply(ctx context.Context, object *unstructured.Unstructured) 
 	return nil
 }
 
-// resource is the client for a kind, in the namespace "default" if it needs one
-// and none is given.
+// resource returns a dynamic client for the given kind. For a namespaced kind, an empty namespace
+// means "default".
 func (a *applier) resource(gvk schema.GroupVersionKind, namespace string) (dynamic.ResourceInterface, error) {
 	mapping, err := a.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
 	if err != nil {
@@ -133,8 +134,8 @@ func (a *applier) resource(gvk schema.GroupVersionKind, namespace string) (dynam
 	return a.client.Resource(mapping.Resource).Namespace(namespace), nil
 }
 
-// customResourceDefinition has the fields that waitUntilServed needs. The real
-// type is in k8s.io/apiextensions-apiserver, which this module must not import.
+// customResourceDefinition contains the CRD fields that waitUntilServed needs. The upstream type is
+// in k8s.io/apiextensions-apiserver, which this module must not import.
 type customResourceDefinition struct {
 	Spec struct {
 		Group string `json:"group"`

@@ -16,8 +16,8 @@ import (
 	"sync"
 )
 
-// ErrNoBinaries means that programs of the control plane are missing, and that
-// Config.Build is not set.
+// ErrNoBinaries indicates that binaries of the control plane are missing and Config.Build is not
+// set.
 var ErrNoBinaries = errors.New("the control plane has not been built")
 
 var (
@@ -26,16 +26,18 @@ var (
 	serverBinaries  = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
 )
 
-// The variable that forces one version of Kubernetes, and its values.
+// versionVariable is the environment variable that forces a particular version of Kubernetes. The
+// other constants are its valid values.
 const (
 	versionVariable = "STEADWATCH_K8S"
 	forcePinned     = "pinned"
 	forceConda      = "conda-forge"
 )
 
-// sources are the places that programs come from. The package's comment has their order.
+// sources describes the places from which the binaries can be obtained. The package documentation
+// lists the order in which they are tried.
 type sources struct {
-	assets string // the folder that KUBEBUILDER_ASSETS names
+	assets string // the value of KUBEBUILDER_ASSETS
 	forced string // the value of versionVariable
 	pinned release
 	conda  condaForge
@@ -58,7 +60,7 @@ func sourcesFromEnvironment() (sources, error) {
 	return s, nil
 }
 
-// find returns the path of a program that is there already, or "".
+// find returns the path of the named binary if it is already on this machine, or "" otherwise.
 func (s sources) find(name string) string {
 	lacksServer := func(server string) bool { return findInDirs(server, s.pinned.cache) == "" }
 	switch {
@@ -73,13 +75,16 @@ func (s sources) find(name string) string {
 		return findInDirs(name, s.pinned.cache)
 	case s.forced == forceConda:
 		return findInDirs(name, s.conda.binDir(name))
-	case slices.ContainsFunc(serverBinaries, lacksServer): // the servers must have one version, and conda-forge's come together
+	case slices.ContainsFunc(serverBinaries, lacksServer):
+		// All servers must have the same version. The cache of the pinned version is incomplete, so
+		// prefer conda-forge, which installs all servers together.
 		return findInDirs(name, s.assets, s.conda.binDir(name), s.pinned.cache)
 	}
 	return findInDirs(name, s.assets, s.pinned.cache, s.conda.binDir(name))
 }
 
-// findInDirs returns the path of a program in the first folder that has it, or "".
+// findInDirs returns the path of the named binary in the first directory that contains it. It
+// returns "" if the binary is not found.
 func findInDirs(name string, dirs ...string) string {
 	for _, dir := range dirs {
 		path := filepath.Join(dir, name)
@@ -90,11 +95,13 @@ func findInDirs(name string, dirs ...string) string {
 	return ""
 }
 
+// missing returns the names of the given binaries that are not yet on this machine.
 func (s sources) missing(names ...string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return s.find(name) != "" })
 }
 
-// ensure gets the required programs in any way, and the optional ones unless they would have to be compiled.
+// ensure obtains the binaries that are missing. Required binaries are downloaded if possible and
+// compiled otherwise. Optional binaries are only downloaded, and are skipped if the download fails.
 func (s sources) ensure(ctx context.Context, required, optional []string, out *log.Logger) error {
 	for _, name := range required {
 		if mainPackages[name] == "" {
@@ -122,7 +129,8 @@ func (s sources) ensure(ctx context.Context, required, optional []string, out *l
 	return s.pinned.compile(ctx, missing, out)
 }
 
-// fetch gets what is missing from Kubernetes' download server, or else from conda-forge. It prints a line for each that fails.
+// fetch downloads the missing binaries from the Kubernetes download server, and falls back to
+// conda-forge. Failures are logged to out instead of being returned.
 func (s sources) fetch(ctx context.Context, names []string, out *log.Logger) {
 	if s.forced != forceConda {
 		if err := s.pinned.download(ctx, s.missing(names...), out); err != nil && ctx.Err() == nil {
@@ -138,11 +146,13 @@ func (s sources) fetch(ctx context.Context, names []string, out *log.Logger) {
 	}
 }
 
-// findBinaries returns the path of each program. If build is set, it gets the missing ones.
+// findBinaries returns the paths of the named binaries, keyed by name. If build is true, it first
+// downloads or compiles the missing binaries. Otherwise a missing binary results in ErrNoBinaries.
 func findBinaries(ctx context.Context, names []string, build bool, out io.Writer) (map[string]string, error) {
 	s, err := sourcesFromEnvironment()
 	switch missing := s.missing(names...); {
-	case len(missing) == 0 && s.forced == "": // KUBEBUILDER_ASSETS may have them all, and then needs no cache
+	case len(missing) == 0 && s.forced == "":
+		// Ignore err. No cache directory is needed if KUBEBUILDER_ASSETS contains all binaries.
 	case err != nil:
 		return nil, err
 	case len(missing) == 0:
@@ -161,8 +171,9 @@ func findBinaries(ctx context.Context, names []string, build bool, out io.Writer
 	return found, nil
 }
 
-// Build gets those of the named programs that are missing, and returns the paths of all. The default is the programs that
-// Config.Full needs.
+// Build downloads, installs or compiles the named binaries if they are missing, and returns the
+// paths of all named binaries. If no names are given, it obtains the binaries that Config.Full
+// needs. Progress messages are written to out, which must not be nil.
 func Build(ctx context.Context, out io.Writer, names ...string) (paths []string, err error) {
 	if len(names) == 0 {
 		names = fullBinaries
@@ -171,8 +182,10 @@ func Build(ctx context.Context, out io.Writer, names ...string) (paths []string,
 	return slices.Sorted(maps.Values(found)), err
 }
 
-// BuildForTests gets etcd and kube-apiserver. What only some tests need, it gets if that does not take minutes: the rest of a
-// full control plane, kubectl and Helm.
+// BuildForTests obtains etcd and kube-apiserver, and compiles them if necessary. It also obtains
+// kube-controller-manager, kube-scheduler, kubectl and helm, but only if they can be downloaded,
+// because few tests need them and compiling takes minutes. It compiles kwok if all Kubernetes
+// servers are available. Progress messages are written to out, which must not be nil.
 func BuildForTests(ctx context.Context, out io.Writer) error {
 	s, err := sourcesFromEnvironment()
 	if err != nil {
@@ -186,7 +199,7 @@ func (s sources) ensureForTests(ctx context.Context, out *log.Logger) error {
 		return err
 	}
 	if len(s.missing(serverBinaries...)) > 0 {
-		return nil // kwok is of no use without them
+		return nil // kwok is useless without the other servers
 	}
 	return s.pinned.compile(ctx, s.missing("kwok"), out)
 }

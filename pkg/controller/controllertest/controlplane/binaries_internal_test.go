@@ -18,7 +18,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
-// Every program in these tests is a script that ends with the name of its source.
+// Every binary in these tests is a script that ends with the name of the source that provided it.
 const scriptStart = "#!/bin/sh\n# "
 
 // Stand-ins for go build and for a package manager.
@@ -50,7 +50,7 @@ func writeScript(t *testing.T, dir, name, content string) string {
 	return path
 }
 
-// machine says which sources there are.
+// machine describes which sources of binaries are available in a test.
 type machine struct {
 	assets, cached []string // programs
 	canDownload    bool

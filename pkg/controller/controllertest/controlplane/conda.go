@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// The packages of conda-forge. Its Kubernetes is older than the pinned one, and the tests pass on both.
+// These are the conda-forge packages to install. Their Kubernetes version is older than the version
+// in binaries/pinned.mod. The tests pass with both versions.
 const (
 	condaKubernetes = "1.34.3"
 
@@ -22,7 +23,8 @@ const (
 	helmPackage    = "kubernetes-helm=4"
 )
 
-// condaPackages has the package of each program that conda-forge has in a suitable version.
+// condaPackages maps the name of a binary to its conda-forge package. It omits binaries for which
+// conda-forge offers no suitable version.
 var condaPackages = map[string]string{
 	"kube-apiserver":          serverPackage,
 	"kube-controller-manager": serverPackage,
@@ -31,10 +33,11 @@ var condaPackages = map[string]string{
 	"helm":                    helmPackage,
 }
 
-// condaTimeout is how long one package may take. Compiling takes about twice as long.
+// condaTimeout limits the time to install one package. For comparison, compiling from source takes
+// about twice as long as this timeout.
 const condaTimeout = 3 * time.Minute
 
-// condaForge installs packages of that channel, each into a folder of its own.
+// condaForge installs packages from the conda-forge channel, each into a separate directory.
 type condaForge struct {
 	manager string // the path of micromamba, mamba or conda, or "" if none is installed
 	goos    string
@@ -51,17 +54,19 @@ func findPackageManager() string {
 	return ""
 }
 
-// prefix returns the folder of a package. It exists only if the package is complete.
+// prefix returns the installation directory of a package. The directory exists only after the
+// package is completely installed.
 func (c condaForge) prefix(pkg string) string {
 	return filepath.Join(c.cache, strings.ReplaceAll(pkg, "=", "-"))
 }
 
-// binDir returns where a program is, once it is installed.
+// binDir returns the directory that contains the named binary after its package is installed.
 func (c condaForge) binDir(name string) string {
 	return filepath.Join(c.prefix(condaPackages[name]), "bin")
 }
 
-// get installs the packages of the programs, and gives up after the first that fails.
+// get installs the packages that provide the named binaries. It stops at the first installation
+// that fails.
 func (c condaForge) get(ctx context.Context, names []string, out *log.Logger) error {
 	if c.manager == "" {
 		return errNoPackageManager
@@ -83,7 +88,8 @@ func (c condaForge) get(ctx context.Context, names []string, out *log.Logger) er
 
 var errNoPackageManager = errors.New("none of micromamba, mamba and conda is installed")
 
-// install works in a temporary folder, and renames the result when its program runs.
+// install installs the package that provides the named binary. It installs into a temporary
+// directory, checks that the binary runs, and then moves the directory into the cache.
 func (c condaForge) install(ctx context.Context, name string, out *log.Logger) error {
 	pkg := condaPackages[name]
 	defer logProgress(out, fmt.Sprintf("installing %s from conda-forge into %s", pkg, c.cache))()
@@ -98,8 +104,9 @@ func (c condaForge) install(ctx context.Context, name string, out *log.Logger) e
 	prefix := filepath.Join(temporary, "prefix")
 	create := exec.CommandContext(ctx, c.manager,
 		"create", "--yes", "--quiet", "--copy", "--prefix", prefix, "--override-channels", "--channel", "conda-forge", pkg)
-	// The user's configuration still applies, because it may name a proxy or a mirror. So micromamba, which has no setting against
-	// it, adds the temporary prefix to ~/.conda/environments.txt, where one that no longer exists is ignored.
+	// Keep the user's conda configuration, because it might specify a proxy or a mirror. As a side
+	// effect, micromamba adds the temporary prefix to ~/.conda/environments.txt, and no setting
+	// disables that. This is harmless, because entries for deleted directories are ignored.
 	create.Env = append(os.Environ(), "CONDA_PKGS_DIRS="+filepath.Join(temporary, "downloads"), "XDG_CACHE_HOME="+temporary,
 		"CONDA_REGISTER_ENVS=false")
 	if err := runQuietly(ctx, create); err != nil {
@@ -108,31 +115,36 @@ func (c condaForge) install(ctx context.Context, name string, out *log.Logger) e
 	if err := runQuietly(ctx, exec.CommandContext(ctx, filepath.Join(prefix, "bin", name), "--help")); err != nil {
 		return err
 	}
-	if err := os.Rename(prefix, c.prefix(pkg)); err != nil && findInDirs(name, c.binDir(name)) == "" { // or another process was first
+	// A failed rename is fine if another process installed the package first.
+	if err := os.Rename(prefix, c.prefix(pkg)); err != nil && findInDirs(name, c.binDir(name)) == "" {
 		return err
 	}
 	return nil
 }
 
-// makeTempDir also removes those that killed processes have left.
+// makeTempDir creates a temporary directory in the cache. It also removes old temporary directories
+// that killed processes left behind.
 func (c condaForge) makeTempDir() (string, error) {
 	if err := os.MkdirAll(c.cache, 0o755); err != nil {
 		return "", err
 	}
-	abandoned, _ := filepath.Glob(filepath.Join(c.cache, "partial-*")) // fails only for an invalid pattern
+	// Glob fails only for an invalid pattern.
+	abandoned, _ := filepath.Glob(filepath.Join(c.cache, "partial-*"))
 	for _, dir := range abandoned {
 		if info, err := os.Stat(dir); err == nil && time.Since(info.ModTime()) > 2*condaTimeout {
-			_ = os.RemoveAll(dir) // it only takes up space
+			_ = os.RemoveAll(dir) // best effort: a leftover only wastes disk space
 		}
 	}
 	return os.MkdirTemp(c.cache, "partial-")
 }
 
-// runQuietly runs a command that was created with ctx. Its error is one line, with the last of the output.
+// runQuietly runs cmd without printing its output. If the command fails, the returned error
+// includes the last line of the output. cmd must have been created with ctx.
 func runQuietly(ctx context.Context, cmd *exec.Cmd) error {
 	cmd.SysProcAttr, cmd.WaitDelay = ChildAttributes(), time.Second
 	cmd.Cancel = func() error {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // its children, where it has a process group
+		// If the command has its own process group, also kill its children.
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		return cmd.Process.Kill()
 	}
 	output, err := cmd.CombinedOutput()

@@ -14,49 +14,53 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Config says what to start. Its zero value is etcd and kube-apiserver.
+// Config configures a control plane. The zero value runs only etcd and kube-apiserver.
 type Config struct {
-	// Full adds kube-controller-manager, kube-scheduler and kwok, so that the
-	// Pods of a Deployment get Ready.
+	// Full also runs kube-controller-manager, kube-scheduler and kwok (a node simulator), so that
+	// the Pods of a Deployment become Ready.
 	Full bool
 
-	// CRDs are files or folders for ApplyFile. They are applied before kube-controller-manager starts, whose garbage collector
-	// takes up to 30 seconds to discover a CRD that is applied later.
+	// CRDs lists files or directories to apply with [ControlPlane.ApplyFile] during Start. They are
+	// applied before kube-controller-manager starts, because its garbage collector takes up to 30
+	// seconds to discover a CRD that is applied later.
 	CRDs []string
 
 	// ExtraAPIServerArgs are added to kube-apiserver's arguments.
 	ExtraAPIServerArgs []string
 
-	// Dir is the folder for all data and logs, which must be empty or missing.
-	// Stop removes it. The default is a temporary folder.
+	// Dir is the directory for all data and logs. It must be empty or not exist yet, and Stop
+	// removes it. The default is a temporary directory.
 	Dir string
 
-	// Detach lets the control plane outlive this process, until Down(Dir).
+	// Detach keeps the control plane running after this process exits. It requires Dir. Call [Down]
+	// with the same directory to stop the control plane.
 	Detach bool
 
-	// Build downloads, installs or compiles the programs that are missing. Without
-	// it Start returns ErrNoBinaries.
+	// Build allows Start to download, install or compile missing binaries. If Build is false and a
+	// binary is missing, Start returns ErrNoBinaries.
 	Build bool
 
-	// Out gets a line for each step of Build, and one every 15 seconds. It may be nil.
+	// Out receives progress messages while missing binaries are obtained. A line is written when
+	// each step starts, and then every 15 seconds. If Out is nil, the messages are discarded.
 	Out io.Writer
 }
 
 // ControlPlane is a running control plane.
 type ControlPlane struct {
 	config   Config
-	binaries map[string]string // path by name
+	binaries map[string]string // maps the name of a binary to its path
 	etcdURL  string
 	admin    *rest.Config
-	client   *http.Client // with the credentials of admin
+	client   *http.Client // uses the credentials of admin
 
-	processes       []*process // all of them, in the order of their start
+	processes       []*process // all processes, in start order
 	etcd, apiServer *process
-	etcdProxies     []*etcdProxy // from each Peer to etcd
+	etcdProxies     []*etcdProxy // one for each Peer
 }
 
-// Start starts a control plane and returns when it responds. It runs until Stop:
-// ctx limits only the start.
+// Start starts a control plane and waits until it is ready. The control plane runs until Stop is
+// called, and ctx applies only to the startup. Start fails if the control plane is not ready within
+// three minutes, not counting the time to obtain missing binaries.
 func Start(ctx context.Context, config Config) (*ControlPlane, error) {
 	if config.Out == nil {
 		config.Out = io.Discard
@@ -64,7 +68,7 @@ func Start(ctx context.Context, config Config) (*ControlPlane, error) {
 	if config.Detach && config.Dir == "" {
 		return nil, errors.New("controlplane: Config.Detach needs Config.Dir, for Down to find")
 	}
-	if files, _ := os.ReadDir(config.Dir); len(files) > 0 { // a missing folder is fine
+	if files, _ := os.ReadDir(config.Dir); len(files) > 0 { // a missing directory is fine
 		return nil, fmt.Errorf("controlplane: Config.Dir %s is not empty: "+
 			"if it has a control plane, end that with \"make down\"", config.Dir)
 	}
@@ -86,7 +90,8 @@ func Start(ctx context.Context, config Config) (*ControlPlane, error) {
 			return c, nil
 		}
 		c.Stop()
-		// Try again only if a program that does not use FreePort has taken a port.
+		// Retry only after a port conflict. A conflict is possible because other programs do not
+		// respect the reservations of FreePort.
 		if !errors.Is(err, errPortTaken) {
 			return nil, fmt.Errorf("controlplane: %w", err)
 		}
@@ -119,12 +124,13 @@ func (c *ControlPlane) start(ctx context.Context) error {
 	return c.Err()
 }
 
-// tempDirPrefix begins the name of a temporary folder. The ID of the process that
-// has created it follows, for removeAbandoned.
+// tempDirPrefix is the name prefix of temporary control plane directories. It is followed by the ID
+// of the creating process, so that removeAbandoned can check whether that process still exists.
 const tempDirPrefix = "steadwatch-controlplane-"
 
-// makeDir creates Config.Dir or a temporary directory, stores its absolute path, and marks it as
-// the directory of a control plane.
+// makeDir creates Config.Dir, or a temporary directory if Config.Dir is unset. It stores the
+// absolute path in c.config.Dir, and creates the marker file that allows Stop and Down to remove
+// the directory.
 func (c *ControlPlane) makeDir() (err error) {
 	if c.config.Dir == "" {
 		if err := removeAbandoned(); err != nil {
@@ -143,8 +149,8 @@ func (c *ControlPlane) makeDir() (err error) {
 	return os.WriteFile(c.file(markerFile), nil, 0o600)
 }
 
-// removeAbandoned ends the control planes that killed processes have left in
-// temporary folders.
+// removeAbandoned cleans up after processes that exited without calling Stop. It stops their
+// control planes and removes their temporary directories.
 func removeAbandoned() error {
 	dirs, err := filepath.Glob(filepath.Join(os.TempDir(), tempDirPrefix+"*"))
 	if err != nil {
@@ -154,13 +160,13 @@ func removeAbandoned() error {
 		var pid int
 		_, err := fmt.Sscanf(filepath.Base(dir), tempDirPrefix+"%d-", &pid)
 		if err == nil && errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
-			_ = Down(dir) // best effort: the folder may belong to another user
+			_ = Down(dir) // best effort: the directory might belong to another user
 		}
 	}
 	return nil
 }
 
-// Stop ends all processes and removes the folder.
+// Stop kills all processes of the control plane and removes its directory.
 func (c *ControlPlane) Stop() {
 	for _, p := range c.processes {
 		p.stop()
@@ -168,13 +174,15 @@ func (c *ControlPlane) Stop() {
 	for _, proxy := range c.etcdProxies {
 		proxy.close()
 	}
-	if hasMarker(c.config.Dir) { // Start may have failed because Config.Dir is somebody's file.
-		_ = os.RemoveAll(c.config.Dir) // A directory that is left is no reason to fail a test.
+	// Check for the marker, because Start also calls Stop when Config.Dir is an unrelated file that
+	// must not be removed.
+	if hasMarker(c.config.Dir) {
+		_ = os.RemoveAll(c.config.Dir) // A leftover directory should not fail a test.
 	}
 }
 
-// Err returns an error for each process that has ended by itself, with the end of
-// its log, or nil.
+// Err returns an error if any process of the control plane exited unexpectedly. The error includes
+// the end of the log of each such process.
 func (c *ControlPlane) Err() error {
 	var errs []error
 	for _, p := range c.processes {
@@ -183,5 +191,5 @@ func (c *ControlPlane) Err() error {
 	return errors.Join(errs...)
 }
 
-// Dir is the folder for all data and logs.
+// Dir returns the directory that contains all data and logs of the control plane.
 func (c *ControlPlane) Dir() string { return c.config.Dir }

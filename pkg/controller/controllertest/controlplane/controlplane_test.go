@@ -76,7 +76,7 @@ func TestWritePastTheAPIServer(t *testing.T) {
 	}
 }
 
-// write creates an object as soon as that is possible.
+// write creates an object, and retries until the API server accepts the request.
 func write(t *testing.T, objects typedcorev1.ConfigMapInterface, name string) {
 	t.Helper()
 	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -131,7 +131,7 @@ func TestPeer(t *testing.T) {
 }
 
 func TestStartTellsWhyAProcessEnded(t *testing.T) {
-	controlplane.Binary(t, "kube-apiserver") // skips without it
+	controlplane.Binary(t, "kube-apiserver") // This skips the test if there are no binaries.
 	_, err := controlplane.Start(t.Context(), controlplane.Config{ExtraAPIServerArgs: []string{"--no-such-flag"}})
 	if err == nil || !strings.Contains(err.Error(), "unknown flag: --no-such-flag") {
 		t.Errorf("got %v, want the API server's own words", err)
@@ -182,7 +182,7 @@ func startAndDie(dir string) {
 // detached if the name of dir is "detached".
 func startInKilledProcess(t *testing.T, dir string) typedcorev1.ConfigMapInterface {
 	t.Helper()
-	controlplane.Binary(t, "kube-apiserver") // skips without it
+	controlplane.Binary(t, "kube-apiserver") // This skips the test if there are no binaries.
 	t.Cleanup(func() { must(t, controlplane.Down(dir)) })
 	child := exec.Command(os.Args[0])
 	child.Env = append(os.Environ(), childDirVariable+"="+dir)

@@ -12,12 +12,13 @@ import (
 	"time"
 )
 
-// markerFile is the name of an empty file that Start puts into the directory of a control plane. No
-// directory is removed without it.
+// markerFile is the name of an empty file that Start creates in the directory of a control plane.
+// Stop and Down remove a directory only if it contains this file.
 const markerFile = "steadwatch-controlplane"
 
-// Down ends the control plane that Start has left in dir because of Config.Detach, and removes dir.
-// It does nothing if dir does not exist. If Start has not created dir, Down returns an error.
+// Down stops a control plane that was started in dir with Config.Detach, and removes dir. It does
+// nothing if dir does not exist. It returns an error if dir is not the directory of a control
+// plane.
 func Down(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -52,8 +53,8 @@ func hasMarker(dir string) bool {
 	return err == nil && info.Mode().IsRegular() && info.Size() == 0
 }
 
-// processIDs lists the processes of the control plane in dir. Their command lines
-// begin with dir: see process.run.
+// processIDs returns the process IDs of the control plane in dir. It looks for command lines that
+// start with dir, because process.run puts that directory into argv[0].
 func processIDs(dir string) ([]int, error) {
 	out, err := exec.Command("ps", "-axww", "-o", "pid=", "-o", "args=").Output()
 	if err != nil {

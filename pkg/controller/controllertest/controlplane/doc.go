@@ -1,7 +1,9 @@
-// Package controlplane runs a real Kubernetes control plane on this machine:
-// etcd and kube-apiserver, and with Config.Full also kube-controller-manager,
-// kube-scheduler and kwok, which plays the nodes. It needs no containers, no
-// root and, once it has its programs, no network.
+// Package controlplane runs a real Kubernetes control plane on the local machine. By default it
+// runs etcd and kube-apiserver. With Config.Full it also runs kube-controller-manager,
+// kube-scheduler and kwok, which simulates the nodes. It needs neither containers nor root
+// privileges, and it needs the network only to obtain the binaries.
+//
+// The tests of a package usually share one control plane:
 //
 //	var plane controlplane.Shared
 //
@@ -13,37 +15,45 @@
 //		namespace := cp.Namespace(t)
 //		...
 //
-// A test that breaks its control plane has one of its own, from ForTest. It can
-// restore etcd from a Snapshot, or add a second API server with AddPeer and cut
-// that off from etcd. Other programs call Start. To start one by hand, run
+// A test that disrupts the control plane should start its own with [ForTest]. Such a test can
+// restore etcd from a snapshot (see [ControlPlane.Snapshot]), or add a second API server and
+// disconnect it from etcd (see [ControlPlane.AddPeer]). Code outside of tests calls [Start]. To
+// start a control plane manually, run
 //
 //	go run ./cmd/controlplane up
 //
-// # Programs
+// # Binaries
 //
-// Each program comes from the first of these sources that has it. "controlplane build", or Config.Build, allows the last three,
-// and keeps what they deliver in the cache.
+// Each binary is taken from the first of the following sources that provides it. Sources 3 to 5 are
+// used only by the command "controlplane build" or if Config.Build is set. Binaries from these
+// sources are stored in the cache.
 //
-//  1. The folder that KUBEBUILDER_ASSETS names.
-//  2. The cache, which is steadwatch/controlplane in the user's cache folder.
-//  3. Kubernetes' download server, or the mirror that STEADWATCH_K8S_MIRROR names, in the version of binaries/pinned.mod.
-//  4. conda-forge, if micromamba, mamba or conda is installed. Its Kubernetes is older, and its servers are only for Linux.
-//  5. Its source, in the version of binaries/pinned.mod. etcd and kwok have no other.
+//  1. The directory in the KUBEBUILDER_ASSETS environment variable.
+//  2. The cache, which is steadwatch/controlplane in the user's cache directory.
+//  3. The Kubernetes download server, or the mirror in STEADWATCH_K8S_MIRROR. The version is pinned
+//     in binaries/pinned.mod.
+//  4. conda-forge, if micromamba, mamba or conda is installed. It provides an older Kubernetes
+//     version, and provides the server binaries only for Linux.
+//  5. The source code, compiled at the version in binaries/pinned.mod. etcd and kwok are never
+//     downloaded as binaries, so they have to be compiled.
 //
-// STEADWATCH_K8S=pinned restricts Kubernetes' own programs to the version of 3 and 5, and STEADWATCH_K8S=conda-forge to that of 4.
-// Either takes precedence over KUBEBUILDER_ASSETS.
+// Set STEADWATCH_K8S=pinned to use only the pinned version of the Kubernetes binaries (sources 3
+// and 5). Set STEADWATCH_K8S=conda-forge to use only the version from conda-forge. Both settings
+// take precedence over KUBEBUILDER_ASSETS.
 //
-// The programs inherit only PATH, GOGC and GOMEMLIMIT from the environment. With GOGC=400,
-// kube-apiserver starts with about a quarter less CPU time, and takes about 600 MiB instead of 400.
+// The processes inherit only PATH, GOGC and GOMEMLIMIT from the environment. With GOGC=400,
+// kube-apiserver needs about 25% less CPU time to start, but uses about 600 MiB of memory instead
+// of 400 MiB.
 //
 // # Limits
 //
-//   - It is for tests only: etcd accepts requests from every user of this
-//     machine, and does not sync its writes to disk.
-//   - Without Config.Full nothing reconciles the built-in kinds: a Deployment
-//     gets no Pods, nothing is garbage-collected and a Namespace is never
-//     removed.
-//   - kwok's Pods run no containers: they have no logs and answer no request.
-//   - A process that is killed takes its control plane with it on Linux only.
-//     Elsewhere the next Start ends it.
+//   - Use this package only for tests. etcd accepts requests from every user of the machine, and it
+//     does not sync its writes to disk.
+//   - Without Config.Full, no controller reconciles the built-in kinds. A Deployment gets no Pods,
+//     nothing is garbage-collected, and a deleted Namespace is never removed.
+//   - Pods are simulated by kwok and run no containers. They have no logs and do not answer
+//     requests.
+//   - If the process that called Start is killed, the control plane exits with it only on Linux. On
+//     other systems, the next call of Start stops the abandoned control plane, provided that both
+//     calls leave Config.Dir unset.
 package controlplane

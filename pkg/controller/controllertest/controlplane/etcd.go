@@ -41,8 +41,8 @@ func (c *ControlPlane) startEtcd(ctx context.Context) error {
 
 func (c *ControlPlane) etcdData() string { return filepath.Join(c.config.Dir, "etcd-data") }
 
-// EtcdGet reads a key directly from etcd. A custom resource is JSON and has the
-// key /registry/GROUP/RESOURCE/NAMESPACE/NAME. The value is nil if there is none.
+// EtcdGet reads a key directly from etcd. It returns a nil value if the key does not exist. Custom
+// resources are stored as JSON under /registry/GROUP/RESOURCE/NAMESPACE/NAME.
 func (c *ControlPlane) EtcdGet(ctx context.Context, key string) (value []byte, err error) {
 	var result struct {
 		Kvs []struct{ Value []byte }
@@ -54,8 +54,8 @@ func (c *ControlPlane) EtcdGet(ctx context.Context, key string) (value []byte, e
 	return result.Kvs[0].Value, nil
 }
 
-// EtcdPut writes a key directly to etcd, and returns the new revision. It can
-// store values that the API server would refuse.
+// EtcdPut writes a key directly to etcd and returns the new revision. Use it to store values that
+// the API server would reject.
 func (c *ControlPlane) EtcdPut(ctx context.Context, key string, value []byte) (revision int64, err error) {
 	var result struct {
 		Header struct {
@@ -66,7 +66,8 @@ func (c *ControlPlane) EtcdPut(ctx context.Context, key string, value []byte) (r
 	return result.Header.Revision, err
 }
 
-// etcdCall uses etcd's JSON gateway, which needs no client library.
+// etcdCall calls a method of etcd's KV service, such as "range" or "put", and decodes the response
+// into out. It uses etcd's JSON gateway, so that no client library is needed.
 func (c *ControlPlane) etcdCall(ctx context.Context, method string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -79,7 +80,8 @@ func (c *ControlPlane) etcdCall(ctx context.Context, method string, in, out any)
 	return json.Unmarshal(result, out)
 }
 
-// request returns the body of a response with status 200.
+// request sends an HTTP request with administrator credentials and returns the response body. It
+// returns an error if the status is not 200.
 func (c *ControlPlane) request(ctx context.Context, method, url string, body []byte) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
@@ -97,8 +99,8 @@ func (c *ControlPlane) request(ctx context.Context, method, url string, body []b
 	return result, err
 }
 
-// Snapshot copies etcd's data into a new folder, for Restore. It restarts etcd,
-// which the API server may need a moment to notice.
+// Snapshot copies the data of etcd into a new directory and returns the path, which can be passed
+// to Restore. It restarts etcd, so the API server might need a moment to reconnect.
 func (c *ControlPlane) Snapshot(ctx context.Context) (dir string, err error) {
 	dir, err = os.MkdirTemp(c.config.Dir, "snapshot-")
 	if err != nil {
@@ -111,8 +113,9 @@ func (c *ControlPlane) Snapshot(ctx context.Context) (dir string, err error) {
 	return dir, c.etcd.start(ctx)
 }
 
-// Restore sets etcd back to what it was at a Snapshot. It restarts the API server
-// too, whose watch cache would keep the later writes.
+// Restore resets etcd to the snapshot in dir, which must be a directory returned by Snapshot. It
+// also restarts the API server, because the watch cache would otherwise still contain the writes
+// made after the snapshot.
 func (c *ControlPlane) Restore(ctx context.Context, dir string) error {
 	c.apiServer.stop()
 	c.etcd.stop()

@@ -12,14 +12,15 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// kwokStages say what kwok does with Nodes and Pods.
+// kwokStages is the kwok configuration that defines the simulated lifecycle of Nodes and Pods.
 //
 //go:embed kwok.yaml
 var kwokStages []byte
 
 const node = "{apiVersion: v1, kind: Node, metadata: {name: node-0}}"
 
-// startControllersAndNode starts what Config.Full adds and waits until Pods can run.
+// startControllersAndNode starts kube-controller-manager, kube-scheduler and kwok. It then creates
+// a Node and waits until Pods can be scheduled on it.
 func (c *ControlPlane) startControllersAndNode(ctx context.Context) error {
 	if err := os.WriteFile(c.file("kwok.yaml"), kwokStages, 0o600); err != nil {
 		return err
@@ -32,7 +33,8 @@ func (c *ControlPlane) startControllersAndNode(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	alwaysReady := func(context.Context) error { return nil } // waitForNode waits for them instead
+	// These processes need no readiness check, because waitForNode waits for them.
+	alwaysReady := func(context.Context) error { return nil }
 	kubeconfig := "--kubeconfig=" + c.KubeconfigFile()
 	processes := []*process{
 		c.newProcess("kube-controller-manager", alwaysReady, kubeconfig,
@@ -63,8 +65,8 @@ func (c *ControlPlane) startControllersAndNode(ctx context.Context) error {
 	return c.waitForNode(ctx)
 }
 
-// waitForNode waits until the scheduler can use the node: kwok makes it ready,
-// and then kube-controller-manager removes its taint.
+// waitForNode waits until Pods can be scheduled on the node. That is the case after kwok marks the
+// node as ready and kube-controller-manager removes its not-ready taint.
 func (c *ControlPlane) waitForNode(ctx context.Context) error {
 	client, err := kubernetes.NewForConfig(c.admin)
 	if err != nil {
@@ -73,7 +75,8 @@ func (c *ControlPlane) waitForNode(ctx context.Context) error {
 	err = wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		node, err := client.CoreV1().Nodes().Get(ctx, "node-0", metav1.GetOptions{})
 		isUsable := err == nil && len(node.Status.Conditions) > 0 && len(node.Spec.Taints) == 0
-		return isUsable, c.Err() // a failed request is repeated, but a process that has ended stays so
+		// Retry after a failed request, but give up if a process exited.
+		return isUsable, c.Err()
 	})
 	if err != nil {
 		return fmt.Errorf("wait for a node: %w", err)

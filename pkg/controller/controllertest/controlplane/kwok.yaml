@@ -1,5 +1,5 @@
-# What kwok does in place of kubelets: a Node is ready, a Pod on it runs at once
-# and is gone as soon as it is deleted.
+# kwok simulates the kubelets. A Node is always ready. A Pod runs as soon as it is
+# scheduled, and is removed as soon as it is deleted.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata:

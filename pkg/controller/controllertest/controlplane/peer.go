@@ -10,15 +10,18 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Peer is a further API server on the etcd of a control plane, as in a highly available cluster.
+// Peer is an additional API server that shares the etcd of a control plane, as in a highly
+// available cluster.
 type Peer struct {
 	admin     *rest.Config
 	process   *process
 	etcdProxy *etcdProxy
 }
 
-// AddPeer starts a Peer, which runs until Stop. Its link to etcd is part of this process, so it cannot be detached.
-// Restore does not restart it. AddPeer must not be called concurrently with other methods.
+// AddPeer starts an additional API server, which runs until Stop is called. The peer reaches etcd
+// through a proxy in the calling process, so it stops working when that process exits, even with
+// Config.Detach. Restore does not restart the peer. AddPeer must not be called concurrently with
+// other methods.
 func (c *ControlPlane) AddPeer(ctx context.Context) (*Peer, error) {
 	port, err := FreePort()
 	if err != nil {
@@ -31,11 +34,11 @@ func (c *ControlPlane) AddPeer(ctx context.Context) (*Peer, error) {
 	c.etcdProxies = append(c.etcdProxies, toEtcd)
 	p := &Peer{admin: c.Config(), process: c.newAPIServer(port, "http://"+toEtcd.listener.Addr().String()), etcdProxy: toEtcd}
 	p.admin.Host = "https://127.0.0.1:" + port
-	p.process.name += fmt.Sprint("-peer-", len(c.etcdProxies)) // for a log of its own
+	p.process.name += fmt.Sprint("-peer-", len(c.etcdProxies)) // gives it a separate log file
 	return p, p.process.start(ctx)
 }
 
-// Config is [ControlPlane.Config] for this API server.
+// Config is like [ControlPlane.Config], but the configuration connects to this API server.
 func (p *Peer) Config() *rest.Config { return rest.CopyConfig(p.admin) }
 
 // Restart kills the API server, starts it again and waits until it is ready.
@@ -44,14 +47,17 @@ func (p *Peer) Restart(ctx context.Context) error {
 	return p.process.start(ctx)
 }
 
-// CutEtcd stops all traffic between this API server and etcd, without closing a connection. The API server keeps its
-// watches open and answers from its watch cache. Writes and consistent reads hang.
+// CutEtcd blocks all traffic between this API server and etcd, without closing any connection. The
+// API server keeps its watches open and serves reads from its watch cache. Writes and consistent
+// reads hang.
 func (p *Peer) CutEtcd() { p.etcdProxy.setCut(true) }
 
-// HealEtcd undoes CutEtcd. The API server may need some seconds to notice.
+// HealEtcd restores the traffic that CutEtcd blocked. The API server can take a few seconds to
+// recover.
 func (p *Peer) HealEtcd() { p.etcdProxy.setCut(false) }
 
-// etcdProxy forwards TCP connections to an address, and can be cut.
+// etcdProxy is a TCP proxy between an API server and etcd. It can block all traffic to simulate a
+// network partition.
 type etcdProxy struct {
 	listener net.Listener
 	changed  *sync.Cond // its lock guards isCut
@@ -68,7 +74,7 @@ func newEtcdProxy(address string) (*etcdProxy, error) {
 		for {
 			client, err := listener.Accept()
 			if err != nil {
-				return // it was closed
+				return // the listener was closed
 			}
 			server, err := net.Dial("tcp", address)
 			if err != nil {
@@ -82,7 +88,9 @@ func newEtcdProxy(address string) (*etcdProxy, error) {
 	return p, nil
 }
 
-// forward copies one direction of a connection. While the link is cut, it passes on neither data nor the end.
+// forward copies data in one direction between two connections, and closes the destination when the
+// source is closed. While traffic is blocked (isCut is true), it delays both the data and the
+// close.
 func (p *etcdProxy) forward(from, to net.Conn) {
 	defer to.Close()
 	buffer := make([]byte, 32<<10)
@@ -110,7 +118,8 @@ func (p *etcdProxy) setCut(isCut bool) {
 	p.changed.Broadcast()
 }
 
-// close refuses new connections. The others end with the processes at their ends.
+// close stops accepting connections and unblocks the traffic. Existing connections are closed when
+// the API server or etcd exits.
 func (p *etcdProxy) close() {
 	p.listener.Close()
 	p.setCut(false)

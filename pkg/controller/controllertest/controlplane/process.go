@@ -17,19 +17,19 @@ import (
 
 var errPortTaken = errors.New("another process has taken the port")
 
-// process is one of the control plane's programs.
+// process manages one subprocess of the control plane, such as etcd or kube-apiserver.
 type process struct {
 	name   string
 	path   string
 	args   []string
-	dir    string // of the control plane
+	dir    string // the directory of the control plane
 	detach bool
 	ready  func(context.Context) error // returns nil once the process responds
 
 	mu      sync.Mutex
 	cmd     *exec.Cmd
-	exited  chan struct{} // closed when cmd has ended
-	stopped bool          // cmd was told to end
+	exited  chan struct{} // closed when cmd exits
+	stopped bool          // true if stop killed cmd
 }
 
 func (c *ControlPlane) newProcess(name string, ready func(context.Context) error, args ...string) *process {
@@ -45,8 +45,8 @@ func (c *ControlPlane) newProcess(name string, ready func(context.Context) error
 	return p
 }
 
-// start starts a process, or starts it again with the same port and data, and
-// waits until it responds.
+// start starts the process and waits until it is ready. It can be called again after stop, in which
+// case the process reuses its port and its data.
 func (p *process) start(ctx context.Context) error {
 	if err := p.run(); err != nil {
 		return fmt.Errorf("start %s: %w", p.name, err)
@@ -71,7 +71,7 @@ func (p *process) run() error {
 	}
 	defer log.Close()
 	cmd := exec.Command(p.path, p.args...)
-	cmd.Args[0] = filepath.Join(p.dir, p.name) // Down finds it by this name
+	cmd.Args[0] = filepath.Join(p.dir, p.name) // Down finds the process by this name
 	cmd.Dir = p.dir
 	cmd.Env = p.environment()
 	cmd.Stdout = log
@@ -92,8 +92,9 @@ func (p *process) run() error {
 	return nil
 }
 
-// environment returns the environment of the process. It inherits only a few variables, because
-// others, such as ETCD_DATA_DIR or HTTPS_PROXY, would change what the programs do.
+// environment returns the environment variables for the process. Only a few variables are
+// inherited, because variables such as ETCD_DATA_DIR or HTTPS_PROXY would change the behavior of
+// the control plane.
 func (p *process) environment() []string {
 	environment := []string{"HOME=" + p.dir}
 	for _, name := range []string{"PATH", "GOGC", "GOMEMLIMIT"} {
@@ -104,7 +105,7 @@ func (p *process) environment() []string {
 	return environment
 }
 
-// stop kills the process, as a crash would.
+// stop kills the process without a graceful shutdown and waits for it to exit.
 func (p *process) stop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -112,11 +113,12 @@ func (p *process) stop() {
 		return
 	}
 	p.stopped = true
-	_ = p.cmd.Process.Kill() // fails only if it has ended already
+	_ = p.cmd.Process.Kill() // fails only if the process already exited
 	<-p.exited
 }
 
-// exitError is nil unless the process has ended by itself.
+// exitError returns an error if the process exited unexpectedly. It returns nil if the process is
+// still running, was never started, or was killed by stop.
 func (p *process) exitError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -4,6 +4,7 @@ package controlplane
 
 import "syscall"
 
-// ChildAttributes are for a child process that should end with its parent. Only Linux guarantees that. Here the child
-// stays in its parent's process group, so that Ctrl-C and a closed terminal end it too.
+// ChildAttributes returns the attributes for a child process that should exit together with its
+// parent. Only Linux can guarantee this, so on other systems it returns nil. The child then stays
+// in its parent's process group, so that Ctrl-C or closing the terminal also stops the child.
 func ChildAttributes() *syscall.SysProcAttr { return nil }

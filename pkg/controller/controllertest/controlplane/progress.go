@@ -7,7 +7,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/progress"
 )
 
-// logProgress logs what is being done, at once and then every 15 seconds, until done is called.
+// logProgress logs the given description of an operation immediately, and repeats it with the
+// elapsed time every 15 seconds. The caller must call done when the operation ends.
 func logProgress(out *log.Logger, what string) (done func()) {
 	out.Print(what)
 	start := time.Now()

@@ -21,7 +21,8 @@ import (
 	"time"
 )
 
-// mainPackages has the main package of every program. binaries/pinned.mod has their versions.
+// mainPackages maps the name of each binary to its Go main package. The versions are pinned in
+// binaries/pinned.mod.
 var mainPackages = map[string]string{
 	"etcd":                    "go.etcd.io/etcd/server/v3",
 	"kube-apiserver":          "k8s.io/kubernetes/cmd/kube-apiserver",
@@ -31,23 +32,26 @@ var mainPackages = map[string]string{
 	"kwok":                    "sigs.k8s.io/kwok/cmd/kwok",
 }
 
-// isPublished reports whether Kubernetes has an official build of a program. Its servers exist only for Linux.
+// isPublished reports whether Kubernetes publishes an official build of the named binary for goos.
+// The server binaries are published only for Linux.
 func isPublished(name, goos string) bool {
 	isServer := strings.HasPrefix(name, "kube-")
 	return name == "kubectl" || (isServer && goos == "linux")
 }
 
-// release is the version of the control plane that binaries/pinned.mod names.
+// release downloads or compiles the control plane binaries at the versions that are pinned in
+// binaries/pinned.mod.
 type release struct {
-	version string // of Kubernetes
-	server  string // has the official programs of Kubernetes
-	cache   string // the folder for the programs
+	version string // the Kubernetes version
+	server  string // the base URL of the official Kubernetes binaries
+	cache   string // the directory in which the binaries are stored
 	client  *http.Client
 }
 
 var kubernetesVersion = regexp.MustCompile(`k8s\.io/kubernetes (v\S+)`)
 
-// The go.mod and go.sum that the programs are compiled with. They have other names, because "go get" omits a folder with a go.mod.
+// pinnedMod and pinnedSum are the go.mod and go.sum files for compiling the binaries. The files use
+// different names, because "go get" omits subdirectories that contain a go.mod file.
 var (
 	//go:embed binaries/pinned.mod
 	pinnedMod []byte
@@ -57,7 +61,9 @@ var (
 
 func pinnedRelease(cache string) release {
 	version := string(kubernetesVersion.FindSubmatch(pinnedMod)[1])
-	hash := sha256.Sum256(pinnedMod) // so that another version of any module gets another cache
+	// The hash is part of the directory name, so that changing any module version invalidates the
+	// cache.
+	hash := sha256.Sum256(pinnedMod)
 	return release{
 		version: version,
 		server:  cmp.Or(os.Getenv("STEADWATCH_K8S_MIRROR"), "https://dl.k8s.io/release"),
@@ -66,7 +72,8 @@ func pinnedRelease(cache string) release {
 	}
 }
 
-// download gets those of the programs that Kubernetes publishes.
+// download downloads the named binaries into the cache and verifies their checksums. It skips
+// binaries that Kubernetes does not publish.
 func (r release) download(ctx context.Context, names []string, out *log.Logger) error {
 	baseURL := fmt.Sprintf("%s/%s/bin/%s/%s/", r.server, r.version, runtime.GOOS, runtime.GOARCH)
 	sums := map[string]string{}
@@ -102,7 +109,8 @@ func (r release) download(ctx context.Context, names []string, out *log.Logger) 
 	return nil
 }
 
-// checksum gives up after a few seconds, because the server may be out of reach.
+// checksum downloads a checksum from url. It times out after five seconds, because the server might
+// be unreachable.
 func (r release) checksum(ctx context.Context, url string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -128,7 +136,8 @@ func (r release) fetch(ctx context.Context, url string, to io.Writer) error {
 	return err
 }
 
-// compile builds programs from their source. Meanwhile it downloads the modules of those that are next.
+// compile builds the named binaries from source and stores them in the cache. While it compiles the
+// first binary, it downloads the modules for the remaining binaries in the background.
 func (r release) compile(ctx context.Context, names []string, out *log.Logger) error {
 	module, err := os.MkdirTemp("", "steadwatch-module-")
 	if err != nil {
@@ -148,7 +157,8 @@ func (r release) compile(ctx context.Context, names []string, out *log.Logger) e
 	defer cancel()
 	downloading.Go(func() {
 		for _, name := range names[min(1, len(names)):] {
-			_ = goCommand(ctx, module, "list", "-deps", mainPackages[name]).Run() // go build will report the error
+			// Ignore errors here, because go build reports them later.
+			_ = goCommand(ctx, module, "list", "-deps", mainPackages[name]).Run()
 		}
 	})
 
@@ -170,18 +180,20 @@ func (r release) compile(ctx context.Context, names []string, out *log.Logger) e
 	return nil
 }
 
-// goCommand has the settings of hack/goenv.sh. They make Go compile quickly, and share its build cache with "make test".
+// goCommand returns a go command that runs in the directory module. It uses the same settings as
+// hack/goenv.sh, which speed up compilation and let it share the build cache with "make test".
 func goCommand(ctx context.Context, module, verb string, args ...string) *exec.Cmd {
 	flags := []string{verb, "-mod=readonly", "-buildvcs=false", "-gcflags=all=-dwarf=false -l", "-gcflags=std=-dwarf=false"}
 	cmd := exec.CommandContext(ctx, "go", append(flags, args...)...)
 	cmd.Dir = module
 	cmd.Env = append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0", "GOGC=400", "GOMEMLIMIT=2GiB")
-	// Unlike the default, SIGKILL, an interrupt lets go remove its temporary files.
+	// Send an interrupt instead of the default SIGKILL, so that go can remove its temporary files.
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	return cmd
 }
 
-// install puts a program into the cache when write has completed it.
+// install adds the named binary to the cache atomically. It calls write to fill a temporary file,
+// and renames the file only if write succeeds.
 func (r release) install(name string, write func(*os.File) error) error {
 	if err := os.MkdirAll(r.cache, 0o755); err != nil {
 		return err

@@ -20,9 +20,11 @@ import (
 // takes several seconds of CPU, so if many start at once on a busy machine, they can all time out.
 var startSemaphore = make(chan struct{}, runtime.GOMAXPROCS(0))
 
-// ForTest starts a control plane for one test. The test is skipped if there are
-// no binaries, or fails if the environment has CI=true. It also fails if one of
-// the processes ends by itself.
+// ForTest starts a control plane for a single test and stops it when the test ends. The test fails
+// if a process of the control plane exits unexpectedly.
+//
+// The test is skipped in -short mode. It is also skipped if the binaries are missing, unless the
+// environment variable CI is "true", in which case the test fails.
 //
 // ForTest starts at most GOMAXPROCS control planes at a time. Further calls block until one of
 // those starts has finished.
@@ -60,8 +62,8 @@ func requireBinaries(t testing.TB, err error) {
 	}
 }
 
-// Binary returns the path of kubectl or of one of the control plane's programs, or
-// skips or fails the test as ForTest does.
+// Binary returns the path of the named binary, which is kubectl or a component of the control
+// plane. In -short mode or if the binary is missing, it skips or fails the test like [ForTest].
 func Binary(t testing.TB, name string) string {
 	t.Helper()
 	skipIfShort(t)
@@ -70,7 +72,8 @@ func Binary(t testing.TB, name string) string {
 	return found[name]
 }
 
-// Helm returns the path of Helm, which may be in PATH or in the cache, or skips the test.
+// Helm returns the path of the helm binary, which it looks up in PATH and then in the cache. It
+// skips the test in -short mode or if helm is not found.
 func Helm(t testing.TB) string {
 	t.Helper()
 	skipIfShort(t)
@@ -81,7 +84,8 @@ func Helm(t testing.TB) string {
 	return found["helm"]
 }
 
-// NeedVersion skips the test if kube-apiserver is older than a version such as "1.36". With STEADWATCH_K8S=pinned it fails instead.
+// NeedVersion skips the test if kube-apiserver is older than the given version, for example "1.36".
+// If STEADWATCH_K8S=pinned is set, it fails the test instead of skipping it.
 func NeedVersion(t testing.TB, oldest string) {
 	t.Helper()
 	output, err := exec.CommandContext(t.Context(), Binary(t, "kube-apiserver"), "--version").Output()
@@ -100,9 +104,10 @@ func NeedVersion(t testing.TB, oldest string) {
 	}
 }
 
-// Shared is a control plane for all tests of a package. It starts when the first
-// one asks for it.
+// Shared is a control plane that all tests of a package share. It is started by the first call of
+// [Shared.ForTest]. Call [Shared.Main] from TestMain to stop it after the tests.
 type Shared struct {
+	// Config configures the control plane. Set it before the first call of ForTest.
 	Config Config
 
 	once  sync.Once
@@ -119,8 +124,9 @@ func (s *Shared) Main(m *testing.M) int {
 	return code
 }
 
-// ForTest returns the control plane, or skips or fails the test as the function
-// ForTest does.
+// ForTest returns the shared control plane, and starts it on the first call. It skips or fails the
+// test under the same conditions as the package-level [ForTest]. It is safe to call from parallel
+// tests.
 func (s *Shared) ForTest(t testing.TB) *ControlPlane {
 	t.Helper()
 	skipIfShort(t)
@@ -132,7 +138,8 @@ func (s *Shared) ForTest(t testing.TB) *ControlPlane {
 	return s.plane
 }
 
-// Namespace creates a namespace for a test.
+// Namespace creates a namespace with a unique name and returns the name. The namespace is not
+// deleted when the test ends.
 func (c *ControlPlane) Namespace(t testing.TB) string {
 	t.Helper()
 	client, err := kubernetes.NewForConfig(c.admin)
