@@ -1,18 +1,25 @@
-// Package faultproxy is a proxy between a client and real API servers that does to their traffic what bad networks do:
+// Package faultproxy provides a proxy that injects network faults between a client and real API
+// servers. A test adds a [Rule] to delay, block or fail requests, and calls the returned function
+// to remove the rule:
 //
 //	proxy, err := faultproxy.Start(control.Config())
 //	client := kubernetes.NewForConfigOrDie(proxy.Config())
 //	lift := proxy.Add(faultproxy.Rule{URL: "watch=true", Freeze: true})
 //
-// As behind a load balancer, a client's connection ends at the proxy, and stays with one API server. The proxy answers HTTP/2
-// pings itself, and responds with 502 when that API server is down. The methods of a Proxy are safe for concurrent use.
+// The proxy behaves like a load balancer. It terminates each client connection and forwards all
+// requests on that connection to the same API server. It answers HTTP/2 pings itself, and it
+// responds with status 502 when the API server is down. The methods of a Proxy are safe for
+// concurrent use.
 //
 // # Limits
 //
-//   - It is for tests only: it authenticates nobody, and lends its credentials to every user of this machine.
-//   - It understands watches in JSON and protobuf, but not in CBOR. A watch over a WebSocket can be
-//     frozen, delayed and ended, but ExpireWatches only ends it, and a freeze also holds back its pongs.
-//   - It holds back at most 256 events of a watch. The API server has to keep further ones, or end the watch.
+//   - Use the proxy only in tests. It does not authenticate clients, so every user of the machine
+//     can send requests with the proxy's credentials.
+//   - The proxy supports watches in JSON and protobuf, but not in CBOR.
+//   - A watch over a WebSocket can be frozen, delayed and ended. However, ExpireWatches ends such a
+//     watch without an error event, and Rule.Freeze also blocks its pong frames.
+//   - The proxy buffers at most 256 events per watch. After that, the API server must buffer
+//     further events or close the watch.
 package faultproxy
 
 import (
@@ -35,30 +42,32 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
-// Proxy is a running proxy.
+// Proxy forwards requests to API servers and injects faults according to the rules passed to Add.
+// Use [Start] to create a Proxy.
 type Proxy struct {
 	address string // host and port
 	servingCert
 
 	mu          sync.Mutex
 	server      *http.Server
-	backends    []backend // for new connections
+	backends    []backend // API servers for new connections
 	rules       []*rule
-	connections map[net.Conn]bool // that are open
-	watches     map[*watch]bool   // that are open
+	connections map[net.Conn]bool // open client connections
+	watches     map[*watch]bool   // open watches
 	counts      Counts
 }
 
-// Counts has the numbers of requests and connections that a proxy has received since its start.
+// Counts holds the number of requests and connections that a proxy has received since Start.
 type Counts struct{ Requests, Connections int }
 
-// backend is an API server.
+// backend is an API server to which the proxy forwards requests.
 type backend struct {
 	url       *url.URL
 	transport http.RoundTripper
 }
 
-// connection is a connection of a client. The context of each request has it, under connectionKey.
+// connection pairs a client connection with the API server that handles its requests. It is stored
+// in the context of each request under connectionKey.
 type connection struct {
 	conn    net.Conn
 	backend backend
@@ -70,13 +79,15 @@ func connectionOf(r *http.Request) *connection {
 	return r.Context().Value(connectionKey{}).(*connection)
 }
 
-// discardLog silences net/http, which would log every fault that a test causes.
+// discardLog silences net/http, which would otherwise log every injected fault.
 var discardLog = log.New(io.Discard, "", 0)
 
-// Start starts a proxy for the API server and the user of config. It runs until Close. A wrapper of config's transport sees
-// each request that the rules let pass.
+// Start starts a proxy that forwards requests to the API server in config, using the credentials in
+// config. The proxy runs until Close is called. If config.WrapTransport is set, the wrapper sees
+// every request that the proxy forwards.
 func Start(config *rest.Config) (*Proxy, error) {
-	port, err := controlplane.FreePort() // which stays free between Close and Up
+	// FreePort reserves the port, so it is still available when Up is called after Close.
+	port, err := controlplane.FreePort()
 	if err != nil {
 		return nil, err
 	}
@@ -90,13 +101,15 @@ func Start(config *rest.Config) (*Proxy, error) {
 	return p, p.Up()
 }
 
-// servingCert is what a proxy presents to its clients, and what they need to trust it.
+// servingCert holds the TLS certificate of a proxy and the CA that clients need to verify it.
 type servingCert struct {
 	certificate tls.Certificate
 	ca          []byte
 }
 
-// sharedServingCert serves all proxies of a process: RSA keys are expensive, and a test may start hundreds of proxies.
+// sharedServingCert returns the TLS certificate that all proxies in this process share. It is
+// generated only once, because RSA keys are expensive to generate and a test can start hundreds of
+// proxies.
 var sharedServingCert = sync.OnceValues(func() (servingCert, error) {
 	ca, key, err := cert.GenerateSelfSignedCertKey("127.0.0.1", nil, nil)
 	if err != nil {
@@ -106,12 +119,13 @@ var sharedServingCert = sync.OnceValues(func() (servingCert, error) {
 	return servingCert{certificate, ca}, err
 })
 
-// Config returns a configuration for clients of the proxy.
+// Config returns a client configuration that connects to the proxy.
 func (p *Proxy) Config() *rest.Config {
 	return &rest.Config{Host: "https://" + p.address, TLSClientConfig: rest.TLSClientConfig{CAData: p.ca}}
 }
 
-// Route sends new connections to these API servers in turn. Open connections stay where they are.
+// Route replaces the API servers behind the proxy. New connections are distributed among the given
+// servers in round-robin order. Existing connections keep their current API server.
 func (p *Proxy) Route(first *rest.Config, others ...*rest.Config) error {
 	var backends []backend
 	for _, config := range append([]*rest.Config{first}, others...) {
@@ -131,7 +145,7 @@ func (p *Proxy) Route(first *rest.Config, others ...*rest.Config) error {
 	return nil
 }
 
-// Up accepts connections again after Close, at the same address.
+// Up restarts the proxy after Close. The proxy listens on the same address as before.
 func (p *Proxy) Up() error {
 	l, err := net.Listen("tcp", p.address)
 	if err != nil {
@@ -147,11 +161,12 @@ func (p *Proxy) Up() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.server = server
-	go func() { _ = server.ServeTLS(l, "", "") }() // it ends with Close
+	go func() { _ = server.ServeTLS(l, "", "") }() // returns when Close is called
 	return nil
 }
 
-// accept chooses the API server for a new connection.
+// accept records a new client connection and assigns an API server to it. It returns ctx with that
+// assignment added.
 func (p *Proxy) accept(ctx context.Context, c net.Conn) context.Context {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -170,16 +185,17 @@ func (p *Proxy) forgetIfClosed(c net.Conn, state http.ConnState) {
 	delete(p.connections, c)
 }
 
-// Close closes all connections and refuses new ones.
+// Close closes all connections and stops listening. Call Up to restart the proxy.
 func (p *Proxy) Close() {
 	p.mu.Lock()
 	server := p.server
 	p.mu.Unlock()
 	server.Close()
-	p.CutConnections() // The server no longer knows the connections that have become WebSockets.
+	// http.Server does not close connections that were upgraded to WebSockets.
+	p.CutConnections()
 }
 
-// CutConnections closes all connections. New ones are accepted.
+// CutConnections closes all open client connections. The proxy continues to accept new connections.
 func (p *Proxy) CutConnections() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -188,21 +204,21 @@ func (p *Proxy) CutConnections() {
 	}
 }
 
-// Counts returns the counts so far.
+// Counts returns the number of requests and connections received since Start.
 func (p *Proxy) Counts() Counts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.counts
 }
 
-// OpenConnections returns the number of clients' connections that are open now.
+// OpenConnections returns the number of client connections that are currently open.
 func (p *Proxy) OpenConnections() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.connections)
 }
 
-// errReset makes serve abort a request without a response.
+// errReset tells Proxy.serve to abort a request without sending a response.
 var errReset = errors.New("reset")
 
 func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
@@ -211,7 +227,8 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		Transport: roundtrip.Func(p.roundTrip),
 		ErrorLog:  discardLog,
 		ModifyResponse: func(response *http.Response) error {
-			if response.StatusCode == http.StatusSwitchingProtocols { // The server will not report its end.
+			// http.Server does not report when an upgraded connection is closed.
+			if response.StatusCode == http.StatusSwitchingProtocols {
 				context.AfterFunc(r.Context(), func() { p.forgetIfClosed(connectionOf(r).conn, http.StateClosed) })
 			}
 			return nil
@@ -226,7 +243,8 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 	forward.ServeHTTP(w, r)
 }
 
-// roundTrip answers a request as the rules say.
+// roundTrip applies the matching rules to a request. It returns either the response of the API
+// server or the failure that a rule injects.
 func (p *Proxy) roundTrip(r *http.Request) (*http.Response, error) {
 	if IsWatch(r) {
 		return p.watch(r)
@@ -247,7 +265,7 @@ func (p *Proxy) roundTrip(r *http.Request) (*http.Response, error) {
 	return failure.response()
 }
 
-// send passes a request on to the API server of its connection.
+// send forwards a request to the API server that is assigned to the request's connection.
 func send(r *http.Request) (*http.Response, error) {
 	return connectionOf(r).backend.transport.RoundTrip(r)
 }

@@ -73,7 +73,8 @@ func (f *fixture) open() <-chan watch.Event {
 	return events.ResultChan()
 }
 
-// expect waits for a new object of that name, for an error with that reason, for "silence", or for "", the end.
+// expect checks the next watch event. want is the name of an object, the reason of an error event,
+// "silence" for no event, or "" for the end of the watch.
 func (f *fixture) expect(events <-chan watch.Event, want string) {
 	f.Helper()
 	patience := 30 * time.Second

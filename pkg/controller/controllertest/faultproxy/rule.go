@@ -10,46 +10,59 @@ import (
 	"time"
 )
 
-// Rule does something to the requests that meet all of its conditions: to new ones, and to watches that are open.
+// Rule describes a fault and selects the requests to inject it into. A request must meet all
+// conditions of the rule. A rule applies both to new requests and to watches that are already open.
 type Rule struct {
-	// The conditions. Without any, the rule is for all requests.
+	// The following fields are the conditions. If none is set, the rule matches all requests.
 
-	URL    string // a substring of the path and query, such as "watch=true"
+	// URL matches requests whose path and query contain this string, for example "watch=true".
+	URL string
+	// Method matches requests with this HTTP method.
 	Method string
-	// Match is called once for each request that meets the other conditions, one call at a time. It must not call the Proxy.
+	// Match reports whether the rule applies to a request. It is called once for each request that
+	// meets the other conditions, and never concurrently. It must not call methods of the Proxy.
 	Match func(*http.Request) bool
-	Open  bool // only for watches that are open now
-	// Connection extends the rule from the watches that are open now to all requests over their connections, and to no others.
+	// Open restricts the rule to the watches that are open when the rule is added.
+	Open bool
+	// Connection applies the rule to whole connections. The other conditions select among the
+	// watches that are open when the rule is added. The rule then applies to all requests on the
+	// connections of those watches, and to no other requests.
 	Connection bool
 
-	// The effects.
+	// The following fields are the faults to inject.
 
-	// Status is the HTTP status of each response, which has no body. Open watches end.
+	// Status makes the proxy respond with this HTTP status code and an empty body. Matching watches
+	// that are already open are ended.
 	Status int
-	// Reset aborts each request without a response. Open watches end.
+	// Reset makes the proxy abort each request without a response. Matching watches that are
+	// already open are ended.
 	Reset bool
-	// Applied, with Status or Reset, lets the API server handle the request first: only the response is lost.
+	// Applied makes the proxy forward the request to the API server before it injects Status or
+	// Reset. The request takes effect, and only the response is lost. Watches ignore Applied.
 	Applied bool
-	// Freeze holds requests back until the rule is lifted. Watches open and stay open, but deliver nothing until then,
-	// not even their end. No event is lost.
+	// Freeze blocks requests until the rule is removed. A watch can still be opened and stays open,
+	// but it delivers nothing until the rule is removed, even if the API server closes it. No event
+	// is lost.
 	Freeze bool
-	// Lag delays each request, and each event of a watch.
+	// Lag delays each request by this duration. For a watch, it delays each event instead.
 	Lag time.Duration
 }
 
-// IsWatch reports whether a request is a watch. It can serve as a rule's Match.
+// IsWatch reports whether r is a watch request. It can be used as Rule.Match.
 func IsWatch(r *http.Request) bool {
-	isWatch, _ := strconv.ParseBool(r.URL.Query().Get("watch")) // other clients than client-go send 1 or True
+	// Clients other than client-go send "1" or "True".
+	isWatch, _ := strconv.ParseBool(r.URL.Query().Get("watch"))
 	return isWatch
 }
 
-// rule is a Rule that has been added.
+// rule is a Rule that was added to a Proxy.
 type rule struct {
 	Rule
-	lifted chan struct{}
+	lifted chan struct{} // closed when the rule is removed
 }
 
-// Add puts a rule in force until lift is called. Of several rules with a Status or Reset, the oldest counts.
+// Add activates a rule and returns a function that removes it. If a request matches several rules
+// that set Status or Reset, the oldest rule determines the response.
 func (p *Proxy) Add(added Rule) (lift func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,8 +89,8 @@ func (p *Proxy) Add(added Rule) (lift func()) {
 	})
 }
 
-// extendToConnections replaces the conditions of r by one: that a request uses the connection of an open watch that r
-// matches now. p.mu must be held.
+// extendToConnections implements Rule.Connection. It finds the open watches that r matches, and
+// changes r to match all requests on the connections of those watches. The caller must hold p.mu.
 func (p *Proxy) extendToConnections(r *rule) {
 	connections := map[*connection]bool{}
 	for w := range p.watches {
@@ -89,7 +102,9 @@ func (p *Proxy) extendToConnections(r *rule) {
 	r.Match = func(request *http.Request) bool { return connections[connectionOf(request)] }
 }
 
-// registerRequest counts a new request and returns the rules for it. If it is a watch, w also gets the rules that are added later.
+// registerRequest counts a new request and returns the rules that match it. For a watch request,
+// the caller passes a non-nil w. The watch is then recorded, so that rules added later also apply
+// to it.
 func (p *Proxy) registerRequest(request *http.Request, w *watch) (rules []*rule) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -114,7 +129,7 @@ func (r *rule) matches(request *http.Request) bool {
 
 func (r *rule) fails() bool { return r.Status != 0 || r.Reset }
 
-// firstFailure returns the first rule that replaces the response, or nil.
+// firstFailure returns the first rule that sets Status or Reset, or nil if there is no such rule.
 func firstFailure(rules []*rule) *rule {
 	if i := slices.IndexFunc(rules, (*rule).fails); i >= 0 {
 		return rules[i]
@@ -122,7 +137,7 @@ func firstFailure(rules []*rule) *rule {
 	return nil
 }
 
-// response is what the client gets instead of the API server's response.
+// response returns the injected response or error that replaces the response of the API server.
 func (r *rule) response() (*http.Response, error) {
 	if r.Reset {
 		return nil, errReset
@@ -130,10 +145,12 @@ func (r *rule) response() (*http.Response, error) {
 	return &http.Response{StatusCode: r.Status, Header: http.Header{"Content-Type": {"application/json"}}, Body: http.NoBody}, nil
 }
 
-// delay waits for as long as the rules hold back a request or an event that arrived at the given time.
+// delay applies the Lag and Freeze of the given rules to a request or watch event. It blocks until
+// each rule is removed or its Lag has elapsed since the arrival time. A rule with Freeze blocks
+// until it is removed. delay returns an error if ctx is canceled first.
 func delay(ctx context.Context, rules []*rule, arrived time.Time) error {
 	for _, r := range rules {
-		var due <-chan time.Time // never, under Freeze
+		var due <-chan time.Time // stays nil for Freeze, so it never fires
 		if !r.Freeze {
 			due = time.After(time.Until(arrived.Add(r.Lag)))
 		}

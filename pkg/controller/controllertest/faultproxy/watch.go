@@ -17,16 +17,18 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 )
 
-// Why the proxy has ended a watch.
+// These errors record why the proxy ended a watch.
 var (
 	errEnded   = errors.New("ended")
 	errExpired = errors.New("expired")
 )
 
-// EndWatches ends the open watches whose URL contains text, as an API server does after their timeout.
+// EndWatches ends the open watches whose URL contains text. The client sees a normal end of the
+// stream, as if the watch had timed out on the API server.
 func (p *Proxy) EndWatches(text string) { p.endWatches(text, errEnded) }
 
-// ExpireWatches ends the open watches whose URL contains text with an error event: 410, the resourceVersion is too old.
+// ExpireWatches ends the open watches whose URL contains text. Each watch first receives an error
+// event with status 410 ("too old resource version").
 func (p *Proxy) ExpireWatches(text string) { p.endWatches(text, errExpired) }
 
 func (p *Proxy) endWatches(text string, cause error) {
@@ -39,24 +41,28 @@ func (p *Proxy) endWatches(text string, cause error) {
 	}
 }
 
-// watch is an open watch. Its events pass from receive to deliver, whole and in order.
+// watch holds the state of an open watch. One goroutine (watch.receive) reads events from the API
+// server, and another goroutine (Proxy.deliver) writes them to the client in the same order.
 type watch struct {
 	request *http.Request
-	end     context.CancelCauseFunc // stops receive
+	end     context.CancelCauseFunc // stops the receive goroutine
 	events  chan event
 	rules   []*rule // guarded by Proxy.mu
 }
 
-// event is an event as it is on the wire. One without data is the end of the watch.
+// event holds the encoded bytes of a watch event and the time when the proxy received it. An event
+// with nil data marks the end of the watch.
 type event struct {
 	data    []byte
 	arrived time.Time
 }
 
-// maxBufferedEvents is how many events of a watch the proxy holds back. The package doc names it among the limits.
+// maxBufferedEvents is the number of events that the proxy can buffer for each watch. Keep it in
+// sync with the package documentation.
 const maxBufferedEvents = 256
 
-// watch answers a request for a watch.
+// watch handles a watch request. Unless a rule fails the request, it opens the watch on the API
+// server and returns a response that streams the events as the rules allow.
 func (p *Proxy) watch(r *http.Request) (*http.Response, error) {
 	receiving, end := context.WithCancelCause(r.Context())
 	w := &watch{request: r, end: end, events: make(chan event, maxBufferedEvents)}
@@ -69,7 +75,7 @@ func (p *Proxy) watch(r *http.Request) (*http.Response, error) {
 	if failure := firstFailure(rules); failure != nil {
 		return failure.response()
 	}
-	r.Header.Del("Accept-Encoding") // so that the transport decompresses
+	r.Header.Del("Accept-Encoding") // makes the transport decompress the response
 	response, err := send(r)
 	isWebSocket := err == nil && response.StatusCode == http.StatusSwitchingProtocols
 	if err != nil || response.StatusCode != http.StatusOK && !isWebSocket {
@@ -79,7 +85,8 @@ func (p *Proxy) watch(r *http.Request) (*http.Response, error) {
 	fromServer, wire := response.Body, jsonLines
 	body, client := io.Pipe()
 	response.Body = body
-	if isWebSocket { // What the client sends, such as a ping, goes straight to the API server.
+	// Data from the client, such as a ping, goes directly to the API server.
+	if isWebSocket {
 		response.Body, wire = webSocketBody{body, fromServer.(io.Writer)}, webSocketFrames
 	} else if strings.HasPrefix(response.Header.Get("Content-Type"), runtime.ContentTypeProtobuf) {
 		wire = protobufMessages
@@ -89,7 +96,7 @@ func (p *Proxy) watch(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// wireFormat says how the events of a watch are framed.
+// wireFormat identifies how the events of a watch are delimited in the response body.
 type wireFormat int
 
 const (
@@ -98,13 +105,15 @@ const (
 	webSocketFrames
 )
 
-// webSocketBody is the body of a response that switches protocols, to which a proxy can also write.
+// webSocketBody is the body of a "101 Switching Protocols" response. httputil.ReverseProxy requires
+// such a body to be writable, so that it can forward data from the client.
 type webSocketBody struct {
 	io.ReadCloser
 	io.Writer
 }
 
-// receive reads events from the API server until that ends the watch, or ctx ends.
+// receive reads events from body and sends them to w.events until the API server closes the watch
+// or ctx is canceled. It then sends an event with nil data to mark the end.
 func (w *watch) receive(ctx context.Context, body io.ReadCloser, wire wireFormat) {
 	context.AfterFunc(ctx, func() { body.Close() })
 	queue := func(data []byte) {
@@ -116,7 +125,8 @@ func (w *watch) receive(ctx context.Context, body io.ReadCloser, wire wireFormat
 	reader := bufio.NewReader(body)
 	for {
 		data, err := readEvent(reader, wire)
-		if err != nil { // however it has ended, the client sees a regular end
+		// Whatever the error is, the client sees a normal end of the stream.
+		if err != nil {
 			break
 		}
 		queue(data)
@@ -127,7 +137,8 @@ func (w *watch) receive(ctx context.Context, body io.ReadCloser, wire wireFormat
 	queue(nil)
 }
 
-// deliver writes events to the client when the rules allow it.
+// deliver writes the events of w to the client. It delays each event for as long as the rules
+// require, and it closes client when the watch ends.
 func (p *Proxy) deliver(w *watch, client io.WriteCloser) {
 	defer client.Close()
 	ctx := w.request.Context()
@@ -139,7 +150,7 @@ func (p *Proxy) deliver(w *watch, client io.WriteCloser) {
 			return
 		}
 		if err := p.waitForRules(w, e); err != nil {
-			return // the client has gone
+			return // the client disconnected
 		}
 		if e.data == nil {
 			return
@@ -150,7 +161,8 @@ func (p *Proxy) deliver(w *watch, client io.WriteCloser) {
 	}
 }
 
-// waitForRules waits until all rules of a watch allow an event, including the rules that are added meanwhile.
+// waitForRules blocks until no rule of w delays the event e any longer. It also honors rules that
+// are added while it waits.
 func (p *Proxy) waitForRules(w *watch, e event) error {
 	for passed := 0; ; {
 		remaining := p.rulesOf(w)[passed:] // rules are only ever appended
@@ -170,8 +182,9 @@ func (p *Proxy) rulesOf(w *watch) []*rule {
 	return w.rules
 }
 
-// readEvent reads a line of JSON, or a protobuf message with the length that precedes it. From a
-// WebSocket it reads whatever has arrived, because holding back any bytes holds back their events.
+// readEvent reads the next watch event, which is either a line of JSON or a length-prefixed
+// protobuf message. For a WebSocket it returns the available bytes without parsing frames, because
+// delaying the bytes is enough to delay the events.
 func readEvent(r *bufio.Reader, wire wireFormat) ([]byte, error) {
 	switch wire {
 	case jsonLines:
@@ -190,7 +203,8 @@ func readEvent(r *bufio.Reader, wire wireFormat) ([]byte, error) {
 	return data, err
 }
 
-// expiredEvent is what an API server sends for a resourceVersion that it no longer has. Encoding these constants cannot fail.
+// expiredEvent returns the encoded error event that an API server sends when a resourceVersion is
+// too old. Encoding errors are ignored, because the input is constant.
 func expiredEvent(isProtobuf bool) []byte {
 	status := apierrors.NewResourceExpired("too old resource version").Status()
 	status.APIVersion, status.Kind = "v1", "Status"
