@@ -1,5 +1,5 @@
-// Package poll lets a test wait for a condition on the real clock. A test that needs no process and no socket uses
-// testing/synctest instead.
+// Package poll lets a test wait for a condition in real time. Tests that use neither subprocesses
+// nor sockets should use testing/synctest instead.
 package poll
 
 import (
@@ -8,16 +8,19 @@ import (
 )
 
 const (
-	// The interval between two checks is a tenth of the time that has passed, within these bounds.
-	// A short wait thus ends promptly, and a long wait takes little CPU from what it waits for.
+	// The interval between two checks is a tenth of the elapsed time, clamped to these bounds. This
+	// way a short wait ends promptly, and a long wait takes little CPU time away from the code
+	// under test.
 	minInterval = 20 * time.Millisecond
 	maxInterval = 500 * time.Millisecond
-	// defaultTimeout only bounds a test that fails. It is far longer than a busy machine needs, so it asserts no speed.
+	// defaultTimeout limits how long a failing test runs. It is far longer than a busy machine
+	// needs, because it is not meant to test speed.
 	defaultTimeout = 2 * time.Minute
 )
 
-// Eventually calls check on the test's goroutine until it returns nil. After two minutes it ends the test with what
-// was awaited and the last error, which should say what check got and what it wants:
+// Eventually calls check repeatedly on the test's goroutine until check returns nil. After two
+// minutes, it calls t.Fatalf with the last error. The what argument describes the awaited condition
+// in the failure message. The error from check should state the actual and the expected value:
 //
 //	poll.Eventually(t, "the rollout", func() error {
 //		if got := readyReplicas(); got != 3 {
@@ -30,7 +33,7 @@ func Eventually(t testing.TB, what string, check func() error) {
 	EventuallyWithin(t, defaultTimeout, what, check)
 }
 
-// EventuallyWithin is [Eventually] for a condition that may need more than two minutes.
+// EventuallyWithin is like [Eventually], but uses the given timeout instead of two minutes.
 func EventuallyWithin(t testing.TB, timeout time.Duration, what string, check func() error) {
 	t.Helper()
 	start := time.Now()
