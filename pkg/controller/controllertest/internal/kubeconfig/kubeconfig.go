@@ -7,8 +7,9 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Write writes a kubeconfig file with the server, the CA and the bearer token of config. The file's
-// only context, cluster and user are all called name. The context's namespace may be empty.
+// Write writes a kubeconfig file with the server, the CA and the bearer token of config. The file
+// contains one context, one cluster and one user, which all have the given name. The namespace
+// argument sets the default namespace of the context and can be empty.
 func Write(file string, config *rest.Config, name, namespace string) error {
 	return clientcmd.WriteToFile(clientcmdapi.Config{
 		CurrentContext: name,

@@ -8,8 +8,8 @@ import (
 
 const interval = 15 * time.Second
 
-// Start calls report every 15 seconds, in a goroutine of its own. The returned function stops the
-// calls and waits for that goroutine. It must be called exactly once.
+// Start calls report every 15 seconds in a new goroutine. The returned function stops the calls and
+// waits for the goroutine to exit. The caller must call stop exactly once.
 func Start(report func()) (stop func()) {
 	stopped := make(chan struct{})
 	var reporting sync.WaitGroup
