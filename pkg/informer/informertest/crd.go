@@ -96,8 +96,8 @@ func readCRD(file string, kind schema.GroupKind) (crdSpec, error) {
 		}
 	}
 	if len(matches) != 1 {
-		return crdSpec{}, fmt.Errorf("want one CRD of the kind %s, and the file has %v: "+
-			"pass another file or type, or set Kind and APIVersion in the object", kind, all)
+		return crdSpec{}, fmt.Errorf("expected exactly one CRD of kind %s, but the file contains %v: "+
+			"pass a different file or type, or set Kind and APIVersion in the object", kind, all)
 	}
 	return matches[0], nil
 }

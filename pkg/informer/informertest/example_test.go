@@ -29,7 +29,7 @@ func ExampleCheckCRD() {
 
 	// Output:
 	// spec.copies: Backup v1 admits 256, which does not decode: value out of range (uint8)
-	// to refuse it:
+	// to reject this value:
 	//	+kubebuilder:validation:Type=integer
 	//	+kubebuilder:validation:Minimum=0
 	//	+kubebuilder:validation:Maximum=255

@@ -36,10 +36,10 @@ func newFinding(f field, value, valid any, err error) finding {
 	lines := suggestFix(f, value, goType)
 	switch {
 	case slices.ContainsFunc(lines, f.isTooCostly):
-		lines = []string{fmt.Sprintf("limit the lists and maps around it to %d values in all, with %sMaxItems or MaxProperties, "+
-			"and check again: that makes room for a CEL rule", maxValuesForRule, marker)}
+		lines = []string{fmt.Sprintf("limit the enclosing lists and maps to %d values in total with %sMaxItems or MaxProperties, "+
+			"so that a CEL rule fits the cost limit, and run the test again", maxValuesForRule, marker)}
 	case strings.HasSuffix(f.path, "[*]") && strings.HasPrefix(lines[0], marker):
-		lines = append(lines, "(on a named type for the elements, or in a list as "+marker+"items:...)")
+		lines = append(lines, "(add the markers to a named element type, or to a list as "+marker+"items:...)")
 	}
 	return finding{
 		field: cmp.Or(f.path, "."), enclosing: f.enclosing,
@@ -96,7 +96,7 @@ func suggestFix(f field, value any, goType reflect.Type) []string {
 		// Users cannot add markers to the fields of metav1.Condition, so the rule goes on the list.
 		rule := strings.Replace(formatRule, "self", "self.lastTransitionTime", 1)
 		return []string{fmt.Sprintf(`%sitems:XValidation:rule=%q,message="lastTransitionTime must be a valid date-time"`, marker, rule),
-			"(on the list of conditions)"}
+			"(add the marker to the list of conditions)"}
 	case goType == reflect.TypeFor[metav1.Time]():
 		return markers("Type=string", "Format=date-time", formatRuleMarker("date-time"))
 	case goType == reflect.TypeFor[metav1.MicroTime]():
@@ -112,9 +112,9 @@ func suggestFix(f field, value any, goType reflect.Type) []string {
 	case isList && s.Format != "":
 		return markers(formatRuleMarker(s.Format))
 	case (goType == nil || hasCustomDecoder(goType)) && isObject:
-		return []string{"require what the type's UnmarshalJSON needs, with +required or " + marker + "EmbeddedResource"}
+		return []string{"require the fields that the type's UnmarshalJSON needs, using +required or " + marker + "EmbeddedResource"}
 	case goType == nil || hasCustomDecoder(goType):
-		return []string{"admit only what the type's own decoder accepts, with " + marker + "Enum, Pattern, Minimum or Maximum"}
+		return []string{"allow only values that the type's custom decoder accepts, using " + marker + "Enum, Pattern, Minimum or Maximum"}
 	}
 	return markersOfKind(goType)
 }
@@ -154,7 +154,7 @@ func markersOfKind(t reflect.Type) []string {
 	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
 		return markers("Type=string", "Format=byte", formatRuleMarker("byte"))
 	}
-	return []string{fmt.Sprintf("generate the CRD again, without %sType: its schema is not that of %v", marker, t)}
+	return []string{fmt.Sprintf("remove %sType and regenerate the CRD, because the schema does not match %v", marker, t)}
 }
 
 func markers(names ...string) (lines []string) {

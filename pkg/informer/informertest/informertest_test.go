@@ -179,7 +179,7 @@ func TestCheckCRD(t *testing.T) {
 	in := func(apiVersion string) runtime.Object {
 		return &widget[int32]{TypeMeta: metav1.TypeMeta{Kind: "Widget", APIVersion: apiVersion}}
 	}
-	const message = "spec.value: Widget v1 admits 1.5, which does not decode: invalid syntax (int32)\nto refuse it:\n" +
+	const message = "spec.value: Widget v1 admits 1.5, which does not decode: invalid syntax (int32)\nto reject this value:\n" +
 		"\t+kubebuilder:validation:Type=integer\n\t+kubebuilder:validation:Minimum=-2147483648\n" +
 		"\t+kubebuilder:validation:Maximum=2147483647"
 
@@ -193,7 +193,7 @@ func TestCheckCRD(t *testing.T) {
 		"known":                 {one, in(""), []string{"spec.value"}, nil},
 		"its parent is known":   {one, in(""), []string{"spec"}, nil},
 		"stale entry":           {one, in(""), []string{"spec.val"}, []string{message, "spec.val is listed as known, but"}},
-		"another version":       {several("None"), in(""), nil, []string{"Widget v2 admits", "If a patch adds one, set APIVersion"}},
+		"another version":       {several("None"), in(""), nil, []string{"Widget v2 admits", "If a patch adds a webhook, set APIVersion"}},
 		"a worse version":       {worse, in(""), nil, []string{"Widget v2 admits 1.5", "set APIVersion"}},
 		"only APIVersion":       {several("None"), in("example.com/v1"), nil, nil},
 		"a later APIVersion":    {several("None"), in("example.com/v3"), nil, []string{"Widget v3 admits"}},
@@ -202,8 +202,8 @@ func TestCheckCRD(t *testing.T) {
 		"a webhook converts":    {several("Webhook"), in("example.com/v1"), nil, nil},
 		"which version":         {several("Webhook"), in(""), nil, []string{`no version "informertest": set APIVersion`}},
 		"no such version":       {one, in("example.com/v9"), nil, []string{`in the object to one of [example.com/v1]`}},
-		"another group":         {one, in("example.org/v1"), nil, []string{"the file has [Widget.example.com]"}},
-		"wrong type":            {one, &platform.WebApp{}, []string{"spec"}, []string{"want one CRD of the kind WebApp"}},
+		"another group":         {one, in("example.org/v1"), nil, []string{"the file contains [Widget.example.com]"}},
+		"wrong type":            {one, &platform.WebApp{}, []string{"spec"}, []string{"expected exactly one CRD of kind WebApp"}},
 		"nil":                   {one, (*platform.WebApp)(nil), nil, []string{"pass a pointer"}},
 		"unstructured":          {one, &unstructured.Unstructured{}, nil, []string{"pass a pointer"}},
 		"missing file":          {"missing.yaml", in(""), []string{"spec"}, []string{"no such file"}},

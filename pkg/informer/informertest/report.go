@@ -29,7 +29,7 @@ func report(findings []finding) (failures []string) {
 	}
 	if slices.ContainsFunc(findings, func(f finding) bool { return f.fromOtherVersion }) {
 		failures = append(failures, "several versions were checked, because the CRD in this file has no conversion webhook. "+
-			"If a patch adds one, set APIVersion in the object")
+			"If a patch adds a webhook, set APIVersion in the object")
 	}
 	return failures
 }
@@ -48,9 +48,9 @@ func (f finding) subject() string {
 func (f finding) String() string {
 	text := fmt.Sprintf("%s: %s admits %s, which does not decode: %s", f.field, f.kindAndVersion, toJSON(f.value), f.reason)
 	if f.unconfirmed {
-		text += "\nunconfirmed: a CEL rule may refuse it. " + f.howToConfirm()
+		text += "\nunconfirmed: a CEL rule might already reject this value. " + f.howToConfirm()
 	}
-	return text + "\nto refuse it:" + indent(f.fix)
+	return text + "\nto reject this value:" + indent(f.fix)
 }
 
 // howToConfirm returns instructions for checking whether a CEL rule rejects the undecodable value.
@@ -58,21 +58,23 @@ func (f finding) String() string {
 // value. A single dry run would prove nothing, because a rule might reject the object for a
 // different field.
 func (f finding) howToConfirm() string {
-	return fmt.Sprintf("To find out, complete this object until \"kubectl apply --dry-run=server\" accepts it:\n\t%s\n"+
-		"then change only %s in %s to %s. The field is protected only if that change gets the object refused.",
+	return fmt.Sprintf("To find out, add fields to this object until \"kubectl apply --dry-run=server\" accepts it:\n\t%s\n"+
+		"then change only %s in %s to %s. The field is protected only if the API server then rejects the object.",
 		toJSON(f.objectWith(f.valid)), toJSON(f.valid), f.field, toJSON(f.value))
 }
 
 // describeImprobable returns one failure message for a group of findings whose values are
 // improbable for the same reason, for example because they exceed 32 bits.
 func describeImprobable(group []finding) string {
-	text := "improbable, " + summarize(group)
+	text := "improbable value, " + summarize(group)
 	// Unconfirmed findings are sorted last, so group[i:] contains all of them.
 	if i := slices.IndexFunc(group, func(f finding) bool { return f.unconfirmed }); i >= 0 {
-		text += "\nunconfirmed: a CEL rule may refuse it in" + indent(knownEntries(fieldsOf(group[i:]))) + "\n" + group[i].howToConfirm()
+		text += "\nunconfirmed: a CEL rule might already reject such values in these fields:" +
+			indent(knownEntries(fieldsOf(group[i:]))) + "\n" + group[i].howToConfirm()
 	}
 	for _, alike := range groupBy(group, func(f finding) string { return indent(f.fix) }) {
-		text += "\nlist as known:" + indent(knownEntries(fieldsOf(alike))) + "\nor refuse it there:" + indent(alike[0].fix)
+		text += "\npass these fields to CheckCRD as known:" + indent(knownEntries(fieldsOf(alike))) +
+			"\nor reject such values in these fields:" + indent(alike[0].fix)
 	}
 	return text
 }
@@ -83,13 +85,13 @@ func describeImprobable(group []finding) string {
 func describeKubernetesType(group []finding) string {
 	text := summarize(group)
 	if group[0].unconfirmed {
-		text += "\nunconfirmed: a CEL rule may refuse it. " + group[0].howToConfirm()
+		text += "\nunconfirmed: a CEL rule might already reject this value. " + group[0].howToConfirm()
 	}
 	if group[0].isPlausible() {
-		text += "\nno marker can be added to this type, but a person may well write that. " +
-			"Refuse it with a patch of the CRD or a webhook. After a webhook, list as known:"
+		text += "\nyou cannot add markers to this type, but a user is likely to write this value. " +
+			"Reject it with a CRD patch or a webhook. If you use a webhook, pass these fields to CheckCRD as known:"
 	} else {
-		text += "\nno marker can be added to this type, and all those values are improbable. List as known:"
+		text += "\nyou cannot add markers to this type, and all these values are improbable. Pass these fields to CheckCRD as known:"
 	}
 	var places []string
 	for _, f := range group {

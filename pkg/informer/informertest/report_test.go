@@ -73,9 +73,9 @@ func entriesIn(failures []string) (known []string) {
 func TestReportBeginsWithThePlausibleAndCountsTheRest(t *testing.T) {
 	want := []string{
 		"spec.value.ttl",
-		"improbable, a time in lower case or in an impossible zone: 3",
-		"improbable, a number beyond 32 bits: 1",
-		"improbable, a fractional or huge exponent: 1",
+		"improbable value, a time with lowercase letters or an invalid zone: 3",
+		"improbable value, a number beyond 32 bits: 1",
+		"improbable value, a fractional or huge exponent: 1",
 		"k8s.io/api/core/v1.ResourceRequirements: 4",
 		"k8s.io/api/core/v1.PodTemplateSpec: 4",
 	}
@@ -142,7 +142,7 @@ func TestKubernetesTypes(t *testing.T) {
 func TestPlausibleValueInAKubernetesTypeIsReportedFirst(t *testing.T) {
 	failures := failuresOf(t, of[operator](), `{type: object, properties: {ended: `+timeSchema+`, proxy: {type: object, properties: {
 		limits: `+limitsSchema+`, requests: {type: object, additionalProperties: {type: string}}}}}}`)
-	for _, want := range []string{`2 fields admit`, `"1d" in spec.value.proxy.requests[*]`, "a person may well write that"} {
+	for _, want := range []string{`2 fields admit`, `"1d" in spec.value.proxy.requests[*]`, "a user is likely to write this value"} {
 		if !strings.Contains(failures[0], want) {
 			t.Errorf("got the failures %q, want the first to contain %q", failures, want)
 		}

@@ -26,8 +26,8 @@ func (s search) run(schema *spec.Schema) ([]finding, error) {
 	normalizeSchema(schema)
 	root := field{schema: schema, goType: s.goType, maxValues: 1, rules: rulesOf(schema), objectWith: func(value any) any { return value }}
 	if err := s.decode(s.smallestObject(root)); err != nil {
-		return nil, fmt.Errorf("not even the smallest object of %s decodes, so this may be the wrong type, "+
-			"or the object needs an APIVersion: %w", s.apiVersion, err)
+		return nil, fmt.Errorf("decode a minimal object of %s (check that the Go type matches the CRD, "+
+			"or set APIVersion in the object): %w", s.apiVersion, err)
 	}
 	return s.walk(root, nil), nil
 }

@@ -84,11 +84,11 @@ func whyImprobable(s *spec.Schema, value any) string {
 	case integer != int64(int32(integer)) || math.Abs(number) > math.MaxInt32:
 		return "a number beyond 32 bits"
 	case fraction > 0 && fraction < 1e-6:
-		return "a number that is almost whole"
+		return "a number that is almost an integer"
 	case isList && s.Format != "":
-		return "a list in the place of a string"
+		return "a list instead of a string"
 	case oddTime.MatchString(text):
-		return "a time in lower case or in an impossible zone"
+		return "a time with lowercase letters or an invalid zone"
 	case oddExponent.MatchString(text):
 		return "a fractional or huge exponent"
 	case longNumber.MatchString(text):
