@@ -105,7 +105,7 @@ func (s sources) missing(names ...string) []string {
 func (s sources) ensure(ctx context.Context, required, optional []string, out *log.Logger) error {
 	for _, name := range required {
 		if mainPackages[name] == "" {
-			return fmt.Errorf("there is no program %q: choose from %q", name, slices.Sorted(maps.Keys(mainPackages)))
+			return fmt.Errorf("unknown binary %q: choose from %q", name, slices.Sorted(maps.Keys(mainPackages)))
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -121,10 +121,10 @@ func (s sources) ensure(ctx context.Context, required, optional []string, out *l
 
 	missing := s.missing(required...)
 	if len(missing) > 0 && s.forced == forceConda {
-		return fmt.Errorf("there is no %s from conda-forge: unset %s to compile it", strings.Join(missing, ", "), versionVariable)
+		return fmt.Errorf("%s is not available from conda-forge: unset %s to compile it", strings.Join(missing, ", "), versionVariable)
 	}
 	if len(missing) > 0 {
-		out.Printf("Kubernetes %s has to be compiled, once: up to 7 minutes on 2 cores", s.pinned.version)
+		out.Printf("Kubernetes %s must be compiled once, which takes up to 7 minutes on 2 cores", s.pinned.version)
 	}
 	return s.pinned.compile(ctx, missing, out)
 }

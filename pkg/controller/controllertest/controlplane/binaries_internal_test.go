@@ -123,7 +123,7 @@ func TestOrderOfSources(t *testing.T) {
 		"it fails":            {machine{manager: fails}, compiled, "=1.34.3: micromamba: exit status 1: nothing provides it\n"},
 		"it hangs":            {machine{manager: hangs}, compiled, "micromamba has not finished in 200ms\n"},
 		"it installs nothing": {machine{manager: installsNothing}, compiled, "cannot use conda-forge"},
-		"no build":            {machine{manager: installs, goos: "darwin"}, compiled, "it has no kubernetes-server=1.34.3 for darwin\n"},
+		"no build":            {machine{manager: installs, goos: "darwin"}, compiled, "no package kubernetes-server=1.34.3 for darwin\n"},
 		"forced to pinned": {
 			machine: machine{assets: fullBinaries, manager: installs, forced: forcePinned},
 			want:    "assets compiled compiled",
@@ -184,7 +184,7 @@ func TestLogProgressRepeatsUntilDone(t *testing.T) {
 		done()
 		time.Sleep(time.Hour)
 
-		if got, want := out.String(), "compiling\nstill compiling, for 15 s\nstill compiling, for 30 s\n"; got != want {
+		if got, want := out.String(), "compiling\nstill compiling (15s elapsed)\nstill compiling (30s elapsed)\n"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})

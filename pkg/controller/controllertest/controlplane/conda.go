@@ -76,7 +76,7 @@ func (c condaForge) get(ctx context.Context, names []string, out *log.Logger) er
 		switch pkg := condaPackages[name]; {
 		case pkg == "" || findInDirs(name, c.binDir(name)) != "":
 		case pkg == serverPackage && c.goos != "linux":
-			unsupportedErr = fmt.Errorf("it has no %s for %s", pkg, c.goos)
+			unsupportedErr = fmt.Errorf("no package %s for %s", pkg, c.goos)
 		default:
 			if err := c.install(ctx, name, out); err != nil {
 				return fmt.Errorf("install %s: %w", pkg, err)
@@ -86,7 +86,7 @@ func (c condaForge) get(ctx context.Context, names []string, out *log.Logger) er
 	return unsupportedErr
 }
 
-var errNoPackageManager = errors.New("none of micromamba, mamba and conda is installed")
+var errNoPackageManager = errors.New("no package manager found: install micromamba, mamba or conda")
 
 // install installs the package that provides the named binary. It installs into a temporary
 // directory, checks that the binary runs, and then moves the directory into the cache.

@@ -66,11 +66,11 @@ func Start(ctx context.Context, config Config) (*ControlPlane, error) {
 		config.Out = io.Discard
 	}
 	if config.Detach && config.Dir == "" {
-		return nil, errors.New("controlplane: Config.Detach needs Config.Dir, for Down to find")
+		return nil, errors.New("controlplane: Config.Detach requires Config.Dir, so that Down can find the control plane")
 	}
 	if files, _ := os.ReadDir(config.Dir); len(files) > 0 { // a missing directory is fine
 		return nil, fmt.Errorf("controlplane: Config.Dir %s is not empty: "+
-			"if it has a control plane, end that with \"make down\"", config.Dir)
+			"if a control plane is running there, stop it with Down or \"make down\"", config.Dir)
 	}
 	names := minimalBinaries
 	if config.Full {

@@ -131,7 +131,7 @@ func (p *process) exitError() error {
 		return nil
 	}
 	log := p.logTail()
-	err := fmt.Errorf("%s has ended (%s); the end of its log:\n%s", p.name, p.cmd.ProcessState, log)
+	err := fmt.Errorf("%s exited unexpectedly (%s); the end of its log:\n%s", p.name, p.cmd.ProcessState, log)
 	if strings.Contains(log, "address already in use") {
 		return fmt.Errorf("%w: %w", errPortTaken, err)
 	}

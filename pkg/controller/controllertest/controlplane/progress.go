@@ -12,5 +12,5 @@ import (
 func logProgress(out *log.Logger, what string) (done func()) {
 	out.Print(what)
 	start := time.Now()
-	return progress.Start(func() { out.Printf("still %s, for %.0f s", what, time.Since(start).Seconds()) })
+	return progress.Start(func() { out.Printf("still %s (%.0fs elapsed)", what, time.Since(start).Seconds()) })
 }
