@@ -16,12 +16,12 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
-const usage = `usage: controlplane up | down | build [PROGRAM...] | build-for-tests
+const usage = `usage: controlplane up | down | build [BINARY...] | build-for-tests
 
   up               start a control plane in the background, with its data in .run
-  down             end it and remove .run
-  build            download, install or compile its programs, and print where they are
-  build-for-tests  the same for etcd and kube-apiserver, and for what else tests use unless that takes minutes`
+  down             stop the control plane and remove .run
+  build            download, install or compile the binaries, and print their paths
+  build-for-tests  obtain etcd and kube-apiserver, and the other binaries that tests use if they are quick to obtain`
 
 const dir = ".run"
 
@@ -67,7 +67,7 @@ func up(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("The control plane is up, and ends with \"make down\". To use it:\n\n"+
+	fmt.Printf("The control plane is running. Stop it with \"make down\". To use it:\n\n"+
 		"  export KUBECONFIG=%s\n", cp.KubeconfigFile())
 	return nil
 }
