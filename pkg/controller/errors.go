@@ -24,24 +24,24 @@ func (e terminalError) Unwrap() error { return e.error }
 // IsTerminal reports whether err is or wraps a TerminalError. Joined errors are terminal only if all of them are,
 // because one of them, such as a failed status update, may need a retry.
 func IsTerminal(err error) bool {
-	return allJoined(err, func(err error) bool {
-		_, ok := err.(terminalError) //nolint:errorlint // allJoined unwraps
+	return allErrorsMatch(err, func(err error) bool {
+		_, ok := err.(terminalError) //nolint:errorlint // allErrorsMatch unwraps
 		return ok
 	})
 }
 
-// allJoined reports whether err matches or wraps an error that does. Of joined errors, every one must. matches must look
+// allErrorsMatch reports whether err matches or wraps an error that does. Of joined errors, every one must. matches must look
 // only at the error that it is given: errors.As would be satisfied by any one of several joined errors.
-func allJoined(err error, matches func(error) bool) bool {
+func allErrorsMatch(err error, matches func(error) bool) bool {
 	if matches(err) {
 		return true
 	}
 	switch err := err.(type) { //nolint:errorlint // this function unwraps by itself
 	case interface{ Unwrap() error }:
-		return allJoined(err.Unwrap(), matches)
+		return allErrorsMatch(err.Unwrap(), matches)
 	case interface{ Unwrap() []error }:
 		for _, inner := range err.Unwrap() {
-			if !allJoined(inner, matches) {
+			if !allErrorsMatch(inner, matches) {
 				return false
 			}
 		}
@@ -99,13 +99,13 @@ func classify(err error) ResultType {
 		return ResultTerminal
 	case apierrors.IsConflict(err):
 		return ResultConflict
-	case allJoined(err, isBlocked):
+	case allErrorsMatch(err, isBlocked):
 		return ResultBlocked
 	}
 	return ResultError
 }
 
 func isBlocked(err error) bool {
-	_, isStatus := err.(apierrors.APIStatus) //nolint:errorlint // allJoined unwraps
+	_, isStatus := err.(apierrors.APIStatus) //nolint:errorlint // allErrorsMatch unwraps
 	return isStatus && (apierrors.IsInvalid(err) || apierrors.IsAlreadyExists(err))
 }

@@ -25,9 +25,9 @@ const (
 	DefaultLowShare    = 1
 )
 
-// recentChange is how long after a change the requeues of a key have Normal priority. Somebody is probably waiting for a
+// recentChangeWindow is how long after a change the requeues of a key have Normal priority. Somebody is probably waiting for a
 // new object that polls, or for a retry after a conflict. A key that goes on failing must not outrank the initial list.
-const recentChange = time.Minute
+const recentChangeWindow = time.Minute
 
 // String returns the name of the constant.
 func (p Priority) String() string {

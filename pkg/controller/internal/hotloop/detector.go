@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	// ReactionTime is how long after a write an event can still be an echo of that write. It is
+	// EchoWindow is how long after a write an event can still be an echo of that write. It is
 	// also the longest that a reconcile, or the gap between two repetitions, may take in a hot loop.
-	ReactionTime = 3 * time.Second
+	EchoWindow = 3 * time.Second
 	// MaxPerReconcile is how many writes, and how many events, a Detector follows during one
 	// reconcile. Any further event is new work.
 	MaxPerReconcile = 1000
@@ -41,7 +41,7 @@ type Reconcile struct {
 	Writes     []Write
 }
 
-func (r Reconcile) isSlow() bool { return r.End.Sub(r.Start) >= ReactionTime }
+func (r Reconcile) isSlow() bool { return r.End.Sub(r.Start) >= EchoWindow }
 
 // Cause describes what keeps a loop going.
 type Cause struct {
@@ -64,9 +64,9 @@ type Detector struct {
 	history history
 	// triggeredBy is the highest kind among the events that the next reconcile has to handle.
 	triggeredBy eventKind
-	// unconfirmed lists the reconciles that have met the first two conditions for a repetition,
+	// candidates lists the reconciles that have met the first two conditions for a repetition,
 	// oldest first. The echo of any write of such a reconcile confirms it as a repetition.
-	unconfirmed []writtenVersions
+	candidates []writtenVersions
 
 	// An event can arrive before the response to its write, so events that arrive during a
 	// reconcile are buffered until End has received the writes.
@@ -113,9 +113,9 @@ func (d *Detector) End(r Reconcile) (enqueues bool) {
 	d.endDelayOrSuspicion(r)
 	changes := d.history.addWrites(r)
 	if len(changes) > 0 && d.mayBeRepetition(r) {
-		d.unconfirmed = append(d.unconfirmed, changes)
-		if len(d.unconfirmed) > threshold { // The events of some writes never reach the queue.
-			d.unconfirmed = d.unconfirmed[1:]
+		d.candidates = append(d.candidates, changes)
+		if len(d.candidates) > threshold { // The events of some writes never reach the queue.
+			d.candidates = d.candidates[1:]
 		}
 	}
 
@@ -149,7 +149,7 @@ func (d *Detector) endDelayOrSuspicion(r Reconcile) {
 	case d.state == delayed && !r.IsDue:
 		// New work has triggered the reconcile, and the delay goes on.
 	case d.state == delayed && r.HasWritten:
-		d.state, d.deadline = probing, r.End.Add(ReactionTime)
+		d.state, d.deadline = probing, r.End.Add(EchoWindow)
 	case r.Enqueued.After(d.deadline):
 		d.state, d.repetitions = counting, 0
 	case d.state == delayed:
@@ -172,7 +172,7 @@ func (d *Detector) mayBeRepetition(r Reconcile) bool {
 
 // handle classifies an event, and counts a repetition if the event confirms one.
 func (d *Detector) handle(e Event) {
-	kind, repaired := d.history.classify(e)
+	kind, precedingRevert := d.history.classify(e)
 	if kind == newWork {
 		d.noteNewWork()
 		return
@@ -180,23 +180,23 @@ func (d *Detector) handle(e Event) {
 	d.triggeredBy = max(d.triggeredBy, kind)
 
 	if kind == ownWrite {
-		d.confirmRepetition(e)
+		d.countRepetition(e)
 	}
-	if repaired != nil { // The write was only a reaction, and the revert is the real cause.
-		d.setCause(*repaired, false)
+	if precedingRevert != nil { // The write was only a reaction, and the revert is the real cause.
+		d.setCause(*precedingRevert, false)
 	}
 }
 
-// confirmRepetition counts a repetition if an unconfirmed reconcile has made the write of this echo.
-func (d *Detector) confirmRepetition(echo Event) {
+// countRepetition counts a repetition if an unconfirmed reconcile has made the write of this echo.
+func (d *Detector) countRepetition(echo Event) {
 	version := objectVersion{echo.UID, echo.ResourceVersion}
-	n := slices.IndexFunc(d.unconfirmed, func(written writtenVersions) bool { return written[version] })
+	n := slices.IndexFunc(d.candidates, func(written writtenVersions) bool { return written[version] })
 	if n < 0 {
 		return
 	}
-	d.unconfirmed = d.unconfirmed[n+1:]
+	d.candidates = d.candidates[n+1:]
 	d.repetitions++
-	d.deadline = echo.Time.Add(ReactionTime)
+	d.deadline = echo.Time.Add(EchoWindow)
 	d.setCause(echo, true)
 	if d.state == probing {
 		d.state = delayed
@@ -205,7 +205,7 @@ func (d *Detector) confirmRepetition(echo Event) {
 
 // noteNewWork records an event that is not an echo.
 func (d *Detector) noteNewWork() {
-	d.triggeredBy, d.repetitions, d.unconfirmed = newWork, 0, nil
+	d.triggeredBy, d.repetitions, d.candidates = newWork, 0, nil
 }
 
 // setCause makes an echo the cause of the loop, unless the echo has no description.
@@ -223,6 +223,6 @@ func (d *Detector) needsReconcile() bool {
 	case newWork:
 		return true
 	}
-	echoesWait := d.state == delayed || d.state == probing && len(d.unconfirmed) > 0
+	echoesWait := d.state == delayed || d.state == probing && len(d.candidates) > 0
 	return !echoesWait
 }

@@ -12,8 +12,8 @@ import (
 //	run           a reconcile that an event has triggered
 //	due           a reconcile that is due
 //	fail          a reconcile that is due, and fails
-//	slow          a reconcile that takes ReactionTime
-//	queued        a reconcile that waits for a worker for ReactionTime
+//	slow          a reconcile that takes EchoWindow
+//	queued        a reconcile that waits for a worker for EchoWindow
 //	run:FIELD     any of these, and it changes a field. Only the field "spec" raises the generation.
 //	run:same      it sends the patch that it always sends
 //	run:create    it creates the object again
@@ -23,7 +23,7 @@ import (
 //	set:FIELD     another writer changes a field of the object
 //	delete        another writer deletes the object
 //	other         an event of another object
-//	wait          ReactionTime passes
+//	wait          EchoWindow passes
 type player struct {
 	Detector
 	now         time.Time
@@ -47,7 +47,7 @@ func play(script string) *player {
 		case "other":
 			p.observe(Event{UID: "other"})
 		case "wait":
-			p.now = p.now.Add(ReactionTime)
+			p.now = p.now.Add(EchoWindow)
 		default:
 			p.reconcile(verb, field)
 		}
@@ -79,12 +79,12 @@ func (p *player) observe(e Event) {
 func (p *player) reconcile(verb, field string) {
 	r := Reconcile{Enqueued: p.now, IsDue: verb == "due" || verb == "fail", HasFailed: verb == "fail"}
 	if verb == "queued" {
-		p.now = p.now.Add(ReactionTime)
+		p.now = p.now.Add(EchoWindow)
 	}
 	r.Start = p.now
 	p.Begin()
 	if verb == "slow" {
-		p.now = p.now.Add(ReactionTime)
+		p.now = p.now.Add(EchoWindow)
 	}
 	if field != "" {
 		p.echo, r.HasWritten = p.change(field), true
@@ -227,11 +227,11 @@ func TestOldObjectsAreForgotten(t *testing.T) {
 }
 
 // EnqueueSelf drops the event of a write of the status, so that write is never confirmed.
-func TestUnconfirmedReconcilesAreBounded(t *testing.T) {
+func TestCandidatesAreBounded(t *testing.T) {
 	p := play("run:a echo " + strings.Repeat("due:a echo run:status ", 100))
 
-	if got := len(p.unconfirmed); got != threshold {
-		t.Errorf("got %d unconfirmed reconciles, want the latest %d", got, threshold)
+	if got := len(p.candidates); got != threshold {
+		t.Errorf("got %d candidates, want the latest %d", got, threshold)
 	}
 }
 

@@ -12,7 +12,7 @@
 // # Echoes
 //
 // An echo is an event that follows from a write of the key, and that arrives within 3 seconds
-// ([ReactionTime]) of that write. There are three kinds:
+// ([EchoWindow]) of that write. There are three kinds:
 //
 //   - An own write is the event of a create, an update or a patch that the key has sent. The event
 //     has the same resourceVersion as the response.

@@ -58,7 +58,7 @@ type history struct {
 
 // writtenObject holds the recent writes to one object.
 type writtenObject struct {
-	// writes holds the latest write, and the writes that were sent within ReactionTime before it.
+	// writes holds the latest write, and the writes that were sent within EchoWindow before it.
 	writes []rememberedWrite
 	// lastChange describes the latest write whose event has arrived. It is nil until then.
 	lastChange *change
@@ -97,7 +97,7 @@ func (h *history) addWrites(r Reconcile) writtenVersions {
 		if w.ResourceVersion == previous.ResourceVersion {
 			continue
 		}
-		isOld := func(old rememberedWrite) bool { return w.SentAt.Sub(old.SentAt) >= ReactionTime }
+		isOld := func(old rememberedWrite) bool { return w.SentAt.Sub(old.SentAt) >= EchoWindow }
 		isResent := w.PatchHash != 0 && w.PatchHash == previous.PatchHash
 		o.writes = append(slices.DeleteFunc(o.writes, isOld), rememberedWrite{w, isResent})
 		changes[objectVersion{w.UID, w.ResourceVersion}] = true
@@ -116,7 +116,7 @@ func (o *writtenObject) lastWrite() Write {
 // prune forgets the objects and the deletions that can no longer have an echo. It keeps those from
 // the previous reconcile however old they are, so that a loop is recognized again after a delay.
 func (h *history) prune(r Reconcile) {
-	isOld := func(t time.Time) bool { return t.Before(h.previousStart) && r.End.Sub(t) >= ReactionTime }
+	isOld := func(t time.Time) bool { return t.Before(h.previousStart) && r.End.Sub(t) >= EchoWindow }
 	maps.DeleteFunc(h.objects, func(_ string, o *writtenObject) bool { return isOld(o.lastWrite().SentAt) })
 	maps.DeleteFunc(h.deletions, func(_ objectName, e Event) bool { return isOld(e.Time) })
 	h.previousStart = r.Start
@@ -124,7 +124,7 @@ func (h *history) prune(r Reconcile) {
 
 // classify returns the kind of an event, and remembers what later events depend on. If the event is
 // an own write that follows a revert, classify also returns that revert.
-func (h *history) classify(e Event) (_ eventKind, repaired *Event) {
+func (h *history) classify(e Event) (_ eventKind, precedingRevert *Event) {
 	o := h.objects[e.UID]
 	if o == nil {
 		return newWork, nil
@@ -143,29 +143,29 @@ func (h *history) classify(e Event) (_ eventKind, repaired *Event) {
 }
 
 // classifyEventOfWrite classifies an event that has the resourceVersion of the response to w.
-func (h *history) classifyEventOfWrite(o *writtenObject, w rememberedWrite, e Event) (_ eventKind, repaired *Event) {
+func (h *history) classifyEventOfWrite(o *writtenObject, w rememberedWrite, e Event) (_ eventKind, precedingRevert *Event) {
 	if deletion, found := h.deletions[objectName{e.Namespace, e.Name}]; found && e.IsAdded {
-		repaired = &deletion
+		precedingRevert = &deletion
 	} else if o.lastChange != nil {
-		repaired = o.lastChange.revertedBy
+		precedingRevert = o.lastChange.revertedBy
 	}
-	if e.Time.Sub(w.SentAt) >= ReactionTime || w.isResent && repaired == nil {
+	if e.Time.Sub(w.SentAt) >= EchoWindow || w.isResent && precedingRevert == nil {
 		return newWork, nil
 	}
 
-	isFirstWrite := o.lastChange == nil && repaired == nil
+	isFirstWrite := o.lastChange == nil && precedingRevert == nil
 	o.lastChange = &change{sentAt: w.SentAt, isNewSpec: e.IsAdded || e.RaisesGeneration, fields: e.Fields}
 	if isFirstWrite {
 		return newWork, nil
 	}
-	return ownWrite, repaired
+	return ownWrite, precedingRevert
 }
 
 // classifyDeletion classifies the deletion of an object that the key has written.
 func (h *history) classifyDeletion(o *writtenObject, e Event) eventKind {
 	// The key may have deleted the object itself, a whole delay after it has created the object.
 	// So the time counts from the key's latest write to any object.
-	if o.lastChange == nil || e.Time.Sub(h.wroteAt) >= ReactionTime {
+	if o.lastChange == nil || e.Time.Sub(h.wroteAt) >= EchoWindow {
 		return newWork
 	}
 	h.deletions[objectName{e.Namespace, e.Name}] = e
@@ -177,7 +177,7 @@ func (o *writtenObject) classifyOtherChange(e Event) eventKind {
 	own := o.lastChange
 	isChanged := func(field string) bool { return slices.Contains(e.Fields, field) }
 	switch {
-	case own == nil, e.Time.Sub(own.sentAt) >= ReactionTime:
+	case own == nil, e.Time.Sub(own.sentAt) >= EchoWindow:
 		return newWork
 	case slices.ContainsFunc(own.fields, isChanged):
 		// The fields are cloned because the caller's Trigger shares them.
