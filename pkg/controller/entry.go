@@ -9,28 +9,40 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// State says where a key is.
+// State describes whether a key in the Queue is idle, delayed, queued or being processed.
 type State string
 
 // The states of a key.
 const (
-	Idle       State = "Idle"       // waits for an event, after a terminal error
-	Delayed    State = "Delayed"    // waits for its backoff, its RequeueAfter or the delay of a hot loop
-	Queued     State = "Queued"     // waits for a worker
-	Processing State = "Processing" // is being reconciled
+	// Idle means that no reconcile is scheduled, for example after a terminal error. The key waits
+	// for the next event.
+	Idle State = "Idle"
+	// Delayed means that the key waits for its backoff, its RequeueAfter or the delay that slows
+	// down a hot loop.
+	Delayed State = "Delayed"
+	// Queued means that the key waits for a free worker.
+	Queued State = "Queued"
+	// Processing means that the key is being reconciled.
+	Processing State = "Processing"
 )
 
-// Entry is a snapshot of what the queue knows about one key.
+// Entry is a snapshot of the state of one key in the Queue.
 type Entry struct {
-	Key      cache.ObjectName
-	State    State
-	Since    time.Time // when it entered the State, or moved to a higher Priority
-	Due      time.Time // when a Delayed key is enqueued, or the deadline of a Processing one
-	Priority Priority  // with which it was last enqueued
-	Last     Outcome   // of its latest reconcile
+	Key   cache.ObjectName
+	State State
+	// Since is when the key entered its State or was moved to a higher Priority.
+	Since time.Time
+	// Due is when a Delayed key will be enqueued. For a Processing key, Due is the deadline of the
+	// reconcile.
+	Due time.Time
+	// Priority is the priority with which the key was last enqueued.
+	Priority Priority
+	// Last is the outcome of the key's most recent reconcile.
+	Last Outcome
 }
 
-// Describe says in a few words when the key is reconciled.
+// Describe returns a short phrase that says what the key is doing or waiting for, such as "requeued
+// in 5s, or on the next event".
 func (e Entry) Describe() string {
 	since, until := time.Since(e.Since).Round(time.Second), time.Until(e.Due).Round(time.Second)
 	switch {
@@ -48,7 +60,8 @@ func (e Entry) Describe() string {
 	return "enqueued on the next event"
 }
 
-// Entries returns all keys that are queued, delayed, being processed or failing: by State, then by Priority and age.
+// Entries returns a snapshot of every key that is queued, delayed, being processed or failing. The
+// entries are sorted by State, then by Priority (highest first), then by Since (oldest first).
 func (q *Queue) Entries() []Entry {
 	entries := q.tracker.entries()
 	for n, e := range entries {
@@ -62,10 +75,12 @@ func (q *Queue) Entries() []Entry {
 	return entries
 }
 
-// Recent returns the outcomes of the last HistorySize reconciles, in the order in which they ended.
+// Recent returns the outcomes of the most recent reconciles, in the order in which the reconciles
+// ended. It returns at most HistorySize outcomes.
 func (q *Queue) Recent() []Outcome { return q.tracker.recent() }
 
-// WorkerSeconds returns for how long the keys of a priority have held workers in total, running ones included.
+// WorkerSeconds returns the total time, in seconds, that workers have spent on keys of the given
+// priority. The total includes reconciles that are still running.
 func (q *Queue) WorkerSeconds(priority Priority) float64 {
 	return q.tracker.workerSeconds(priority.clamp())
 }

@@ -8,8 +8,9 @@ import (
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 )
 
-// TerminalError marks an error that no retry can fix, such as an invalid spec. The key counts as failing, but only
-// the next event enqueues it. TerminalError(nil) is nil.
+// TerminalError wraps err to indicate that retrying cannot fix it, for example because the spec is
+// invalid. If a reconcile returns such an error, the key counts as failing but is not retried. The
+// next event enqueues the key again. TerminalError returns nil if err is nil.
 func TerminalError(err error) error {
 	if err == nil {
 		return nil
@@ -21,8 +22,9 @@ type terminalError struct{ error }
 
 func (e terminalError) Unwrap() error { return e.error }
 
-// IsTerminal reports whether err is or wraps a TerminalError. Joined errors are terminal only if all of them are,
-// because one of them, such as a failed status update, may need a retry.
+// IsTerminal reports whether err is or wraps a TerminalError. A joined error (see errors.Join) is
+// terminal only if all of its errors are terminal. Otherwise a retry is still needed, for example
+// for a failed status update.
 func IsTerminal(err error) bool {
 	return allErrorsMatch(err, func(err error) bool {
 		_, ok := err.(terminalError) //nolint:errorlint // allErrorsMatch unwraps
@@ -30,8 +32,11 @@ func IsTerminal(err error) bool {
 	})
 }
 
-// allErrorsMatch reports whether err matches or wraps an error that does. Of joined errors, every one must. matches must look
-// only at the error that it is given: errors.As would be satisfied by any one of several joined errors.
+// allErrorsMatch reports whether matches returns true for err or for an error that err wraps. A
+// joined error (see errors.Join) matches only if all of its errors match.
+//
+// The matches function must not unwrap its argument. For example, errors.As would accept a joined
+// error as soon as one of its errors matches.
 func allErrorsMatch(err error, matches func(error) bool) bool {
 	if matches(err) {
 		return true
@@ -50,14 +55,18 @@ func allErrorsMatch(err error, matches func(error) bool) bool {
 	return false
 }
 
-// RetryAfter marks an error that must not be retried for some time, such as an HTTP response with Retry-After. The key
-// counts as failing, and is requeued after delay or its backoff, whichever is longer. The rate limiter's cap does not
-// apply to delay. Of joined errors the longest delay applies. RetryAfter(nil, delay) is nil.
+// RetryAfter wraps err to request a minimum delay before the next retry, for example to honor an
+// HTTP Retry-After header. If a reconcile returns such an error, the key counts as failing. It is
+// requeued after the delay or after its backoff, whichever is longer. The rate limiter's maximum
+// does not limit the delay. If several errors are joined, the longest delay applies. RetryAfter
+// returns nil if err is nil.
 //
-// An event still enqueues the key at once. A retry or RequeueAfter that was scheduled before that event stays, even
-// if it is earlier than the new delay, because client-go's workqueue cannot postpone one.
+// An event still enqueues the key immediately. A retry or RequeueAfter that was scheduled before
+// the event also still happens, even if it is due before the new delay ends. The reason is that
+// client-go's workqueue cannot postpone a scheduled key.
 //
-// An error of the API server that suggests a delay, such as 429 Too Many Requests, needs no marking.
+// There is no need to wrap an API server error that suggests a delay, such as 429 Too Many
+// Requests. The queue honors that delay automatically.
 func RetryAfter(err error, delay time.Duration) error {
 	if err == nil {
 		return nil
@@ -72,7 +81,8 @@ type retryAfterError struct {
 
 func (e retryAfterError) Unwrap() error { return e.error }
 
-// retryDelay returns the longest delay that err, or any error within it, asks for. errors.As would find only the first.
+// retryDelay returns the longest retry delay that is requested by err or by any error that it
+// wraps, or 0 if there is none. It does not use errors.As, which would find only the first delay.
 func retryDelay(err error) (delay time.Duration) {
 	switch err := err.(type) { //nolint:errorlint // this function unwraps by itself
 	case retryAfterError:
@@ -92,7 +102,7 @@ func retryDelay(err error) (delay time.Duration) {
 	return delay
 }
 
-// classify returns the ResultType of an error that a reconcile has returned in time.
+// classify returns the ResultType for an error that a reconcile returned before its deadline.
 func classify(err error) ResultType {
 	switch {
 	case IsTerminal(err):
@@ -105,6 +115,8 @@ func classify(err error) ResultType {
 	return ResultError
 }
 
+// isBlocked reports whether err is an Invalid or AlreadyExists error from the API server. A user
+// usually has to fix the cause of these errors.
 func isBlocked(err error) bool {
 	_, isStatus := err.(apierrors.APIStatus) //nolint:errorlint // allErrorsMatch unwraps
 	return isStatus && (apierrors.IsInvalid(err) || apierrors.IsAlreadyExists(err))

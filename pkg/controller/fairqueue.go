@@ -8,70 +8,82 @@ import (
 	"time"
 )
 
-// fairQueue decides which key is next, by start-time fair queuing (Goyal, Vin and Cheng, 1996). It has a level for each
-// priority, and within a level a flow for each namespace. The rules are:
+// fairQueue decides which key is processed next, so that the workers' time is divided fairly. It
+// groups the keys by priority into levels, and within each level by namespace into flows. Each
+// level and each flow has a charge, which measures the worker time that its keys have used.
 //
-//  1. While a key holds a worker, its level and its flow are charged for that time. The charge of a level is divided by
-//     its share.
-//  2. The next key comes from the level with the lowest charge, and is the oldest one in the flow with the lowest
-//     charge there.
-//  3. Each running key adds a deposit to both charges until it is done. Otherwise slow keys could take all workers at
-//     once, before they have been charged anything.
-//  4. When a level or a flow had nothing queued and gets a key, its charge is raised to that of the others. Otherwise it
-//     could save up the time that it did not use, and then hold up everybody else.
+// The algorithm is start-time fair queuing (Goyal, Vin and Cheng, 1996):
 //
-// So each gets its share of the workers' time, however many and however slow its keys are, and what it leaves goes to the
-// rest. A fairQueue is not safe for concurrent use: the tracker's mutex guards it.
+//  1. While a worker processes a key, the elapsed time is added to the charges of the key's level
+//     and flow. For the level, the time is first divided by the level's share.
+//  2. To pick the next key, the queue selects the level with the lowest charge, and in that level
+//     the flow with the lowest charge. It takes the oldest key of that flow.
+//  3. Each running key temporarily adds a fixed amount (the deposit) to both charges. Otherwise
+//     slow keys could occupy all workers at once, before any time is charged for them.
+//  4. When a level or flow with no queued keys receives a key, its charge is raised to match the
+//     busy levels or flows. Otherwise it could save up unused time and later block all other keys.
+//
+// As a result, each level and flow gets its share of the workers' time, regardless of the number
+// and speed of its keys. Unused time goes to the other levels and flows.
+//
+// A fairQueue is not safe for concurrent use. The tracker's mutex guards it.
 type fairQueue struct {
-	levels       [High + 1]level // by Priority
-	running      []*flow         // one element for each running key
+	levels       [High + 1]level // indexed by Priority
+	running      []*flow         // the flow of each running key, once per key
 	chargedUntil time.Time       // when chargeRunning was last called
 }
 
-// Charges are seconds of worker time. They are float64 because a time.Duration would overflow: that of 1,000 busy
-// workers after 107 days.
+// Charges are measured in seconds of worker time. They are float64 values, because with 1,000 busy
+// workers a time.Duration would overflow after 107 days.
 const (
-	// deposit is what a running key is assumed to need beyond what it has had.
+	// deposit is the additional worker time that a running key is assumed to need. It counts
+	// against the key's level and flow until the key is done.
 	deposit = 1.0
-	// overhead is charged once for each key, so that keys which take no time, as on a fake clock, are not free.
+	// overhead is charged once for every processed key. It ensures that a key has a cost even if it
+	// takes no time, for example on a fake clock.
 	overhead = 0.0001
 )
 
-// level holds the keys of one priority.
+// level holds the keys of one priority, grouped by namespace, and tracks the worker time that they
+// use.
 type level struct {
 	share           float64
-	charged         float64 // divided by share
-	workerSeconds   float64 // what its keys have really used, for metrics
+	charged         float64 // the charged worker time in seconds, divided by share
+	workerSeconds   float64 // the worker time that was actually used, for metrics
 	queued, running int
 
-	flows    map[string]*flow // by namespace
-	waiting  flowHeap         // those with queued keys
-	arrivals uint64           // how often a flow has joined waiting
+	flows    map[string]*flow // keyed by namespace
+	waiting  flowHeap         // the flows that have queued keys
+	arrivals uint64           // how many times a flow was added to waiting
 
-	// virtualTime is what a flow would have been charged if it had always been there and had always got an equal part.
-	// A new flow starts from it (rule 4). If it started from the lowest charge, a stream of new flows would starve the rest.
+	// virtualTime is the charge of an imaginary flow that has always existed and has always
+	// received an equal part of the level's time. A new flow starts with this charge (rule 4 of
+	// fairQueue). If new flows started with the lowest charge instead, a steady stream of new flows
+	// would starve the existing flows.
 	virtualTime float64
 }
 
-// flow holds the keys of one namespace within a level. It exists only while one of them is queued or running.
+// flow holds the keys that have the same priority and namespace, and tracks the worker time that
+// they use. A flow exists only while at least one of its keys is queued or running.
 type flow struct {
 	level     *level
 	namespace string
 	charged   float64
-	keys      list.List // of *item, the oldest first
+	keys      list.List // the queued keys as *item values, oldest first
 	running   int
 
-	arrival uint64 // orders flows of equal rank
-	index   int    // in level.waiting, while keys is not empty
+	arrival uint64 // breaks ties between flows of equal rank
+	index   int    // the index in level.waiting, valid while keys is not empty
 }
 
-// position is where an item is queued, or counts as running.
+// position records where an item is stored in the fairQueue while the item is queued or running.
 type position struct {
 	flow    *flow
-	element *list.Element // in flow.keys
+	element *list.Element // the item's element in flow.keys
 }
 
-// rank is the charge plus the deposits (rule 3). The lowest rank is served first.
+// rank returns the worker time charged so far, plus a fixed amount for each running key. The level
+// or flow with the lowest rank is served first.
 func (l *level) rank() float64 { return l.charged + deposit*float64(l.running)/l.share }
 func (f *flow) rank() float64  { return f.charged + deposit*float64(f.running) }
 
@@ -88,7 +100,7 @@ func (q *fairQueue) len() int {
 	return q.levels[Low].queued + q.levels[Normal].queued + q.levels[High].queued
 }
 
-// push queues an item behind the others of its priority and namespace.
+// push adds an item to the queue, behind the other items with the same priority and namespace.
 func (q *fairQueue) push(i *item, now time.Time) {
 	q.chargeRunning(now)
 	l := &q.levels[i.Priority]
@@ -110,19 +122,23 @@ func (q *fairQueue) push(i *item, now time.Time) {
 	l.queued++
 }
 
-// catchUp applies rule 4 to a level that had no key queued.
+// catchUp adjusts the worker time that is charged to a priority when the priority receives a key
+// after having none queued. It raises the charge to match the other priorities, so that a priority
+// cannot save up time while it is idle (rule 4 of fairQueue).
 func (q *fairQueue) catchUp(priority Priority) {
 	l, least := &q.levels[priority], q.leastCharged()
 	l.charged = max(l.charged, least)
 	if priority == High {
-		// An edit must not wait because earlier edits have hung, so High is forgiven its excess charge. One deposit of it
-		// remains, or an object that keeps triggering itself would always be next.
+		// A user's edit must not wait because earlier High reconciles hung, so drop High's excess
+		// charge. Keep up to one deposit of the excess. Otherwise an object that keeps triggering
+		// itself would always be next.
 		l.charged = min(l.charged, least+deposit/l.share)
 	}
 }
 
-// leastCharged returns the lowest charge among the levels that have keys queued. If the queue is empty, no level is being
-// held up by another. It then returns the highest charge, so that the past no longer counts against any of them.
+// leastCharged returns the lowest charge (used worker time) among the priorities that have queued
+// keys. If the queue is empty, it returns the highest charge of all priorities instead. No key is
+// waiting in that case, so past usage should no longer put any priority at a disadvantage.
 func (q *fairQueue) leastCharged() float64 {
 	if q.len() == 0 {
 		return max(q.levels[Low].charged, q.levels[Normal].charged, q.levels[High].charged)
@@ -136,14 +152,15 @@ func (q *fairQueue) leastCharged() float64 {
 	return least
 }
 
-// remove takes a queued item out.
+// remove removes a queued item from the queue.
 func (q *fairQueue) remove(i *item) {
 	f := i.position.flow
 	f.dequeue(i)
 	f.deleteIfEmpty()
 }
 
-// pop returns the next item, which counts as running until finish is called. The queue must not be empty.
+// pop removes and returns the next item. The item counts as running until finish is called. The
+// queue must not be empty.
 func (q *fairQueue) pop(now time.Time) *item {
 	q.chargeRunning(now)
 	l := q.nextLevel()
@@ -151,8 +168,8 @@ func (q *fairQueue) pop(now time.Time) *item {
 	i := f.keys.Front().Value.(*item)
 	f.dequeue(i)
 
-	// f can be ahead of virtualTime, because it also gets the time that other flows leave unused. A new flow must not get
-	// credit for that.
+	// The charge of f can exceed virtualTime, because f also receives the time that other flows
+	// leave unused. Advance virtualTime, so that a new flow does not get credit for that time.
 	l.virtualTime = max(l.virtualTime, f.charged)
 
 	q.running = append(q.running, f)
@@ -162,7 +179,8 @@ func (q *fairQueue) pop(now time.Time) *item {
 	return i
 }
 
-// nextLevel returns the level with the lowest rank that has keys queued. The higher priority wins a tie.
+// nextLevel returns the priority level to take the next key from. Among the levels with queued
+// keys, it picks the level with the lowest rank. The higher priority wins a tie.
 func (q *fairQueue) nextLevel() (next *level) {
 	for priority := High; priority >= Low; priority-- {
 		if l := &q.levels[priority]; l.queued > 0 && (next == nil || l.rank() < next.rank()) {
@@ -172,7 +190,9 @@ func (q *fairQueue) nextLevel() (next *level) {
 	return next
 }
 
-// finish stops charging for an item from pop. A second call has no effect: it comes when an abandoned reconcile returns.
+// finish stops charging worker time for an item that pop returned. Calling it again has no effect.
+// A second call happens when a worker gives up on a hanging reconcile and the reconcile returns
+// later.
 func (q *fairQueue) finish(i *item, now time.Time) {
 	f := i.position.flow
 	if f == nil {
@@ -189,7 +209,8 @@ func (q *fairQueue) finish(i *item, now time.Time) {
 	f.deleteIfEmpty()
 }
 
-// chargeRunning charges each running key for the time since the last call.
+// chargeRunning adds the time since its last call to the worker time of each running key's
+// namespace and priority.
 func (q *fairQueue) chargeRunning(now time.Time) {
 	seconds := now.Sub(q.chargedUntil).Seconds()
 	q.chargedUntil = now
@@ -199,19 +220,22 @@ func (q *fairQueue) chargeRunning(now time.Time) {
 	}
 }
 
-// charge adds worker time to the charges of f and its level.
+// charge adds the given seconds of worker time to the totals of the flow and of its priority level.
+// The flow is charged only while keys are waiting in that level.
 func (f *flow) charge(seconds float64) {
 	l := f.level
 	l.charged += seconds / l.share
 	if l.queued == 0 {
-		return // f holds up no other namespace, so this time must not count against it later
+		// No other namespace is waiting, so this time must not count against f later.
+		return
 	}
 	l.virtualTime += seconds / float64(len(l.flows))
 	f.charged += seconds
 	f.reorder()
 }
 
-// reorder must be called after the rank of f has changed.
+// reorder restores the flow's position in the heap of waiting flows. It must be called whenever the
+// flow's rank changes.
 func (f *flow) reorder() {
 	if f.keys.Len() > 0 {
 		heap.Fix(&f.level.waiting, f.index)
@@ -232,7 +256,7 @@ func (f *flow) deleteIfEmpty() {
 	}
 }
 
-// flowHeap implements heap.Interface, with the lowest rank first.
+// flowHeap is a min-heap of flows, ordered by rank. It implements heap.Interface.
 type flowHeap []*flow
 
 func (h flowHeap) Len() int { return len(h) }

@@ -6,15 +6,18 @@ import (
 	"time"
 )
 
-// Priority decides a key's share of the workers' time. See Options.Shares.
+// Priority determines how large a share of the workers' time a key gets. See Options.Shares.
 type Priority int
 
 const (
-	// Low is for objects that have not changed lately: the initial list, resyncs, retries and Result.RequeueAfter.
+	// Low is the priority of objects that have not changed recently. It applies to the initial
+	// list, resyncs, retries and Result.RequeueAfter.
 	Low Priority = iota
-	// Normal is for objects whose children or dependencies have changed, and for requeues within a minute of a change.
+	// Normal is the priority of objects whose children or dependencies have changed. It also
+	// applies to retries and requeues within a minute of a change.
 	Normal
-	// High is for changes that a user is waiting for: a new object, a new spec or a deletion.
+	// High is the priority of changes that a user is waiting for, such as a new object, a new spec
+	// or the start of a deletion.
 	High
 )
 
@@ -25,11 +28,13 @@ const (
 	DefaultLowShare    = 1
 )
 
-// recentChangeWindow is how long after a change the requeues of a key have Normal priority. Somebody is probably waiting for a
-// new object that polls, or for a retry after a conflict. A key that goes on failing must not outrank the initial list.
+// recentChangeWindow is how long after a change a key is requeued with Normal instead of Low
+// priority. During that time, a user is probably waiting, for example for a retry after a conflict
+// or for a new object to become ready. The time is limited so that a key that keeps failing does
+// not take precedence over the initial list.
 const recentChangeWindow = time.Minute
 
-// String returns the name of the constant.
+// String returns the name of the priority, such as "High".
 func (p Priority) String() string {
 	switch p {
 	case Low:
@@ -42,13 +47,14 @@ func (p Priority) String() string {
 	return fmt.Sprintf("Priority(%d)", int(p))
 }
 
-// MarshalText returns the same as String, so that JSON has the name instead of a number.
+// MarshalText returns the name of the priority, so that JSON contains the name instead of a number.
 func (p Priority) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// clamp returns the nearest of the three priorities.
+// clamp limits p to the range from Low to High.
 func (p Priority) clamp() Priority { return min(max(p, Low), High) }
 
-// withDefaultShares returns a share of at least 1 for each priority.
+// withDefaultShares returns a copy of shares in which unset priorities have their default share.
+// Negative shares are replaced with 1.
 func withDefaultShares(shares map[Priority]int) map[Priority]int {
 	return map[Priority]int{
 		High:   max(cmp.Or(shares[High], DefaultHighShare), 1),

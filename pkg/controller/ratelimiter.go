@@ -7,22 +7,27 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-// The bounds of a Queue's default backoff. client-go's default goes from 5 ms to 1000 s.
+// DefaultBaseDelay and DefaultMaxDelay are the initial and the maximum delay of a Queue's default
+// backoff. For comparison, client-go's default backoff grows from 5 ms to 1000 s.
 const (
 	DefaultBaseDelay = 100 * time.Millisecond
 	DefaultMaxDelay  = 30 * time.Second
 )
 
-// NewCappedRateLimiter returns exponential backoff for each key, doubling from baseDelay up to maxDelay. Jitter
-// shortens each delay by up to half, so keys that failed together are not retried together, and no delay exceeds
-// maxDelay. It works with any typed workqueue, including controller-runtime's, and is safe for concurrent use.
+// NewCappedRateLimiter returns a rate limiter with per-key exponential backoff. The delay starts at
+// baseDelay and doubles after each failure, up to maxDelay. Random jitter shortens each delay by up
+// to half, so that keys that failed together are not retried together. No delay exceeds maxDelay.
 //
-// Unlike client-go's default it has no token bucket over all keys, whose delay grows with their number without bound.
+// Unlike client-go's default rate limiter, it does not include a token bucket that all keys share.
+// With such a bucket, the delay grows without limit as more keys fail.
+//
+// The rate limiter works with any typed workqueue, including controller-runtime's. It is safe for
+// concurrent use.
 func NewCappedRateLimiter[T comparable](baseDelay, maxDelay time.Duration) workqueue.TypedRateLimiter[T] {
 	return jitterRateLimiter[T]{workqueue.NewTypedItemExponentialFailureRateLimiter[T](baseDelay, maxDelay)}
 }
 
-// jitterRateLimiter shortens each delay of another rate limiter by up to half.
+// jitterRateLimiter wraps a rate limiter and randomly shortens each delay by up to half.
 type jitterRateLimiter[T comparable] struct{ workqueue.TypedRateLimiter[T] }
 
 func (r jitterRateLimiter[T]) When(key T) time.Duration {

@@ -10,17 +10,21 @@ import (
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 )
 
-// isStatusUpdate reports whether an update is known to have changed only the status. An equal generation does not prove
-// that: for kinds such as ConfigMaps and Services, the API server keeps whatever generation the object was created with.
+// isStatusUpdate reports whether an update is known to have changed only the status. Comparing
+// generations is not enough, because the API server never increments the generation of some kinds,
+// such as ConfigMaps and Services.
 func isStatusUpdate(before, after metav1.Object) bool {
 	order, err := resourceversion.CompareResourceVersion(after.GetResourceVersion(), before.GetResourceVersion())
 	if err == nil && order < 0 {
-		return false // a restore of etcd has reverted the status, which must be written again
+		// The resourceVersion decreased, so etcd was restored from a backup. The status was
+		// reverted and must be written again.
+		return false
 	}
 	return after.GetGeneration() != 0 && equalMetadata(before, after) && onlyStatusDiffers(before, after)
 }
 
-// equalMetadata compares the metadata that a write of the status leaves as it is.
+// equalMetadata reports whether two objects have the same metadata. It compares only fields that a
+// status update does not change, so it ignores resourceVersion and managedFields.
 func equalMetadata(before, after metav1.Object) bool {
 	return after.GetUID() == before.GetUID() &&
 		after.GetGeneration() == before.GetGeneration() &&
@@ -31,16 +35,17 @@ func equalMetadata(before, after metav1.Object) bool {
 		reflect.DeepEqual(after.GetOwnerReferences(), before.GetOwnerReferences())
 }
 
-// onlyStatusDiffers compares two objects apart from their metadata. It is false if they are equal, because the change
-// may be in a part that is not cached.
+// onlyStatusDiffers reports whether two objects differ in their status and are otherwise equal. It
+// ignores the metadata. It returns false if the objects are completely equal, because the update
+// might have changed a field that is not cached.
 func onlyStatusDiffers(before, after metav1.Object) bool {
 	beforeStatus, beforeRest := splitStatus(before)
 	afterStatus, afterRest := splitStatus(after)
 	return !reflect.DeepEqual(beforeStatus, afterStatus) && reflect.DeepEqual(beforeRest, afterRest)
 }
 
-// splitStatus returns the status of an object, or nil if it has none, and its other top-level fields except for the
-// metadata. The results share memory with o.
+// splitStatus splits an object into its status and its remaining top-level fields, without the
+// metadata. The status is nil if the object has no status. The results share memory with o.
 func splitStatus(o metav1.Object) (status any, rest map[string]any) {
 	if u, ok := o.(runtime.Unstructured); ok {
 		rest = maps.Clone(u.UnstructuredContent())
@@ -56,7 +61,8 @@ func splitStatus(o metav1.Object) (status any, rest map[string]any) {
 	rest = map[string]any{}
 	for field, value := range object.Fields() {
 		switch {
-		case !field.IsExported(): // it cannot be compared
+		case !field.IsExported():
+			// An unexported field cannot be read, so the object cannot be compared.
 			return nil, nil
 		case field.Name == "Status":
 			status = value.Interface()
