@@ -15,5 +15,5 @@ func (m *Manager) addBuiltInChecks() {
 		m.AddHealthzCheck("watches", m.canary.Check)
 	}
 
-	m.AddReadyzCheck("shutdown", m.stages.stopping.Err)
+	m.AddReadyzCheck("shutdown", m.state.stopping.Err)
 }

@@ -23,10 +23,10 @@ import (
 // and stops their informers. Its methods are safe for concurrent use.
 type clusterSet struct {
 	options  *Options
-	stages   *stages
+	state    *processState
 	election *election.Election
-	// waitForUsers is called with the name of a cluster before its informers are stopped.
-	waitForUsers func(cluster string)
+	// waitForControllers is called with the name of a cluster before its informers are stopped.
+	waitForControllers func(cluster string)
 
 	ownFactory  *shared.Factory
 	ownRequests *metrics.Requests
@@ -43,7 +43,7 @@ func (s *clusterSet) add(ctx context.Context, name string, config *rest.Config, 
 	config = s.options.clientConfig(config)
 	c := newCluster(ctx, name, config)
 	config.Wrap(controller.RecordWrites)
-	config.Wrap(s.election.Fence)
+	config.Wrap(s.election.RejectNonLeaderWrites)
 	c.factory = newFactory(config, s.options, shared.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: s.ownFactory.Monitor()})
 
 	if err := s.register(c); err != nil {
@@ -57,19 +57,19 @@ func (s *clusterSet) add(ctx context.Context, name string, config *rest.Config, 
 // register adds a cluster to the registry, once its name is free. If the other factories have been
 // started or activated, register does the same with the factory of the cluster.
 func (s *clusterSet) register(c *cluster) error {
-	if err := s.registry.add(s.stages.stopping, c.lifetime, c); err != nil {
+	if err := s.registry.add(s.state.stopping, c.registration, c); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// stop lists the registry only after the shutdown has begun. If the shutdown has not begun by
 	// now, stop will find this cluster. Otherwise stop may have missed it.
-	if s.stages.stopping.Err() != nil {
-		s.registry.remove(c.lifetime)
+	if s.state.stopping.Err() != nil {
+		s.registry.remove(c.registration)
 		return errStopped
 	}
 	if s.isStarted {
-		c.factory.Start(klog.NewContext(context.Background(), s.stages.logger)) // runs until unregister
+		c.factory.Start(klog.NewContext(context.Background(), s.state.logger)) // runs until unregister
 	}
 	if s.isActive {
 		c.factory.Activate()
@@ -80,12 +80,12 @@ func (s *clusterSet) register(c *cluster) error {
 // unregister stops the informers of a cluster, closes its connections and frees its name. It first
 // waits for the reconciles of the controllers that use the cluster and are stopping too.
 func (s *clusterSet) unregister(c *cluster) {
-	s.waitForUsers(c.name)
+	s.waitForControllers(c.name)
 	if c.shutdownErr = shutDown(c.factory); c.shutdownErr != nil { // then an informer has run, so the logger is set
-		s.stages.logger.Error(c.shutdownErr, "Removing a cluster without waiting for its informers", "cluster", c.name)
+		s.state.logger.Error(c.shutdownErr, "Removing a cluster without waiting for its informers", "cluster", c.name)
 	}
 	c.dialer.CloseAll()
-	s.registry.remove(c.lifetime)
+	s.registry.remove(c.registration)
 }
 
 // factories returns the factory of each cluster, beginning with the Manager's own.
@@ -113,7 +113,7 @@ func (s *clusterSet) activate(confirm bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if confirm {
-		s.stages.logger.Info("Confirming the caches before they are used")
+		s.state.logger.Info("Confirming the caches before they are used")
 	}
 	for _, factory := range s.factories() {
 		if confirm {
@@ -142,7 +142,7 @@ func (s *clusterSet) stop() error {
 // logUnusableCaches logs each cache that has not synced or is not confirmed, twice a minute, until
 // ctx is canceled.
 func (s *clusterSet) logUnusableCaches(ctx context.Context) error {
-	logger := s.stages.logger
+	logger := s.state.logger
 	return wait.PollUntilContextCancel(ctx, 30*time.Second, false, func(context.Context) (bool, error) {
 		for _, i := range s.ownFactory.Monitor().Informers() {
 			if err := informer.SyncError(metav1.NamespaceAll, i); err != nil {

@@ -19,7 +19,7 @@ import (
 // controller has stopped. Its methods are safe for concurrent use.
 type controllerSet struct {
 	options  *Options
-	stages   *stages
+	state    *processState
 	election *election.Election
 	factory  *shared.Factory // belongs to the Manager's own cluster
 	debug    *explain.Handler
@@ -57,25 +57,25 @@ func (s *controllerSet) add(ctx context.Context, name string, o controller.Optio
 		s.runner().run(c)
 		c.release()
 		removeFromExplain()
-		s.registry.remove(c.lifetime)
+		s.registry.remove(c.registration)
 		done()
 	}()
 	return nil
 }
 
 func (s *controllerSet) runner() runner {
-	return runner{stages: s.stages, election: s.election, shutdownTimeout: s.options.ShutdownTimeout}
+	return runner{state: s.state, election: s.election, shutdownTimeout: s.options.ShutdownTimeout}
 }
 
 // register adds a controller to the registry, once its name is free. The shutdown then waits until
 // done is called.
 func (s *controllerSet) register(c *managedController) (done func(), err error) {
-	c.isInitial = !s.stages.hasRun.Load()
-	if err := s.registry.add(s.stages.stopping, c.lifetime, c); err != nil {
+	c.isInitial = !s.state.hasRun.Load()
+	if err := s.registry.add(s.state.stopping, c.registration, c); err != nil {
 		return nil, err
 	}
-	if done, err = s.stages.addRunning(); err != nil { // the shutdown has begun in the meantime
-		s.registry.remove(c.lifetime)
+	if done, err = s.state.addRunning(); err != nil { // the shutdown has begun in the meantime
+		s.registry.remove(c.registration)
 	}
 	return done, err
 }
@@ -88,7 +88,7 @@ func (s *controllerSet) addToExplain(c *managedController, primary Primary) (rem
 		explained.Resource, explained.Cluster = primary.Resource(), primary.Scope().Factory()
 	}
 	if explained.Cluster == s.factory { // the plugin looks for the Lease in the cluster of the object
-		advertise(s.election, explained.Resource)
+		setResourceLabel(s.election, explained.Resource)
 	}
 	return s.debug.Add(explained)
 }
@@ -110,14 +110,14 @@ func (s *controllerSet) readinessChecks() []canary.Check {
 	return all
 }
 
-// waitForStoppingUsers waits for the controllers that use an informer of the named cluster and are
+// waitForStoppingControllers waits for the controllers that use an informer of the named cluster and are
 // stopping. It gives up when the process aborts its reconciles.
-func (s *controllerSet) waitForStoppingUsers(cluster string) {
+func (s *controllerSet) waitForStoppingControllers(cluster string) {
 	isOfCluster := func(i *informer.Informer) bool { return i.Cluster() == cluster }
 	for _, c := range s.registry.list() {
-		isStopping := c.isStopping() || s.stages.stopping.Err() != nil
+		isStopping := c.isStopping() || s.state.stopping.Err() != nil
 		if isStopping && slices.ContainsFunc(c.scope.Informers(), isOfCluster) {
-			waitFor(s.stages.aborted, c.stopped)
+			waitFor(s.state.aborted, c.stopped)
 		}
 	}
 }

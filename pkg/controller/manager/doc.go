@@ -16,7 +16,7 @@
 //
 // # Reading order
 //
-// A Manager only connects four parts: the stages of the process, the controllers, the clusters and
+// A Manager only connects four parts: the state of the process, the controllers, the clusters and
 // the HTTP servers. Each part owns its state, and no part refers to the Manager. Each file uses
 // only the files above it. The first files hold the settings:
 //
@@ -37,7 +37,7 @@
 //
 // These files hold the parts:
 //
-//	stages.go         stages tracks whether the process has started, leads or is stopping
+//	state.go          processState tracks whether the process has started, leads or is stopping
 //	controller.go     holds the scope, the queue and the informers of one controller
 //	othershards.go    watches the objects that belong to other shards
 //	pause.go          finds the objects that an annotation has paused

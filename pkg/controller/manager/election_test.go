@@ -30,7 +30,7 @@ const (
 const maxAcquireInterval = retryPeriod * 22 / 10
 
 const (
-	fenced       = "this process is not the leader"
+	notLeader    = "this process is not the leader"
 	leaderSeries = `leader_election_master_status{name="test"}`
 )
 
@@ -63,7 +63,7 @@ func TestRunFailsWhenTheLeaseIsLost(t *testing.T) {
 		advance(renewDeadline / 2)
 		checkError(t, "a write before the renew deadline", r.write("early"), "")
 		advance(renewDeadline / 2)
-		checkError(t, "a write after the renew deadline", r.write("late"), fenced)
+		checkError(t, "a write after the renew deadline", r.write("late"), notLeader)
 		checkError(t, "Run", r.result(), "leader election lost")
 	})
 }
@@ -186,7 +186,7 @@ func TestLongLeaseOutlastsAnOutageAndIsHandedOverQuickly(t *testing.T) {
 				fault(server, nil)
 				advance(2 * time.Minute)
 				checkError(t, "the leader's write after the outage", leader.write("first"), "")
-				checkError(t, "the standby's write after the outage", standby.write("second"), fenced)
+				checkError(t, "the standby's write after the outage", standby.write("second"), notLeader)
 
 				leader.cancel()
 				advance(maxAcquireInterval)
@@ -224,7 +224,7 @@ func TestStandbyIsPassiveUntilTheLeaderReleasesTheLease(t *testing.T) {
 		standby.checkMetrics("standby", map[string]string{leaderSeries: "0", `workqueue_adds_total{name="webapp"}`: "0"})
 		standby.checkProbe("standby", "/readyz", "")
 		standby.checkProbe("standby", "/healthz", "")
-		checkError(t, "the standby's write", standby.write("second"), fenced)
+		checkError(t, "the standby's write", standby.write("second"), notLeader)
 
 		leader.cancel()
 		checkError(t, "the leader's Run", leader.result(), "")
@@ -232,7 +232,7 @@ func TestStandbyIsPassiveUntilTheLeaderReleasesTheLease(t *testing.T) {
 
 		standby.checkReconciled("new leader", "prod/web")
 		checkError(t, "the new leader's write", standby.write("third"), "")
-		checkError(t, "the old leader's write", leader.write("fourth"), fenced)
+		checkError(t, "the old leader's write", leader.write("fourth"), notLeader)
 	})
 }
 
@@ -350,7 +350,7 @@ func TestLosingTheLeaseCutsTheShutdownShort(t *testing.T) {
 	})
 }
 
-func TestShutdownTimeoutFencesReconcilesAndKeepsTheLease(t *testing.T) {
+func TestShutdownTimeoutRejectsWritesAndKeepsTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
 		r, _ := startWithBlockedReconcile(t, server)
@@ -360,7 +360,7 @@ func TestShutdownTimeoutFencesReconcilesAndKeepsTheLease(t *testing.T) {
 		advance(r.options.ShutdownTimeout)
 
 		checkError(t, "Run", r.result(), "still running after --shutdown-timeout")
-		checkError(t, "a write", r.write("late"), fenced)
+		checkError(t, "a write", r.write("late"), notLeader)
 		if got := leaseHolder(server); got == "" || got != leader {
 			t.Errorf("got the holder %q, want still %q", got, leader)
 		}
@@ -381,8 +381,8 @@ func TestLeaseHasTheLabelsThatThePluginReads(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		advertise(e, webApps)
-		advertise(e, corev1.SchemeGroupVersion.WithResource("pods"))
+		setResourceLabel(e, webApps)
+		setResourceLabel(e, corev1.SchemeGroupVersion.WithResource("pods"))
 
 		stop := e.Start(t.Context())
 		defer stop()

@@ -22,7 +22,7 @@ func New(options *Options) (*Manager, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Manager{options: o, stages: newStages(), events: &eventSender{}}
+	m := &Manager{options: o, state: newProcessState(), events: &eventSender{}}
 
 	// Each client gets the wrappers that config has when the client is created. The election comes
 	// before the fence, because a standby has to write the Lease.
@@ -32,7 +32,7 @@ func New(options *Options) (*Manager, error) {
 		return nil, err
 	}
 	config.Wrap(controller.RecordWrites)
-	config.Wrap(m.election.Fence)
+	config.Wrap(m.election.RejectNonLeaderWrites)
 	factory := newFactory(config, o, shared.FactoryOptions{Namespaces: o.Namespaces, Monitor: &informer.Monitor{}})
 	m.Config = factory.ClientConfig()
 	if !o.DisableCanary {
@@ -45,14 +45,14 @@ func New(options *Options) (*Manager, error) {
 		return nil, err
 	}
 
-	m.controllers = &controllerSet{options: o, stages: m.stages, election: m.election, factory: factory, debug: debug}
+	m.controllers = &controllerSet{options: o, state: m.state, election: m.election, factory: factory, debug: debug}
 	m.clusters = &clusterSet{
-		options:      o,
-		stages:       m.stages,
-		election:     m.election,
-		waitForUsers: m.controllers.waitForStoppingUsers,
-		ownFactory:   factory,
-		ownRequests:  requests,
+		options:            o,
+		state:              m.state,
+		election:           m.election,
+		waitForControllers: m.controllers.waitForStoppingControllers,
+		ownFactory:         factory,
+		ownRequests:        requests,
 	}
 	metricsRegistry := prometheus.NewRegistry()
 	m.Metrics = registerMetrics(metricsRegistry, collector{
@@ -64,7 +64,7 @@ func New(options *Options) (*Manager, error) {
 	})
 	m.servers = &serverSet{
 		options: o,
-		fail:    m.stages.fail,
+		fail:    m.state.fail,
 		probes:  probes{controllerChecks: m.controllers.readinessChecks},
 		metrics: metricsRegistry,
 		debug:   debug,

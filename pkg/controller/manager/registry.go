@@ -9,43 +9,43 @@ import (
 
 var errStopped = errors.New("the manager has stopped")
 
-// lifetime tracks whether a controller or a cluster is running, stopping or stopped.
-type lifetime struct {
+// registration tracks whether a controller or a cluster is running, stopping or stopped.
+type registration struct {
 	name    string
 	ctx     context.Context // canceled when it is to stop
 	stopped chan struct{}   // closed when it has stopped, and its name is free again
 }
 
-func newLifetime(ctx context.Context, name string) *lifetime {
-	return &lifetime{name: name, ctx: ctx, stopped: make(chan struct{})}
+func newRegistration(ctx context.Context, name string) *registration {
+	return &registration{name: name, ctx: ctx, stopped: make(chan struct{})}
 }
 
-func (l *lifetime) isStopping() bool { return l.ctx.Err() != nil }
+func (reg *registration) isStopping() bool { return reg.ctx.Err() != nil }
 
 // registry has the controllers or the clusters of a Manager. It gives each name to one of them at a time, so that a replacement
 // never overlaps with its predecessor. It is safe for concurrent use.
 type registry[T any] struct {
 	mu      sync.Mutex
-	members []member[T] // in the order in which they were added
+	entries []registryEntry[T] // in the order in which they were added
 }
 
-type member[T any] struct {
-	*lifetime
+type registryEntry[T any] struct {
+	*registration
 	value T
 }
 
-// add adds value under the name of l. If the holder of that name is stopping, it waits for that. It fails if the holder is
-// running, if l is itself stopping, or once shutdown is canceled.
-func (r *registry[T]) add(shutdown context.Context, l *lifetime, value T) error {
+// add adds value under the name of reg. If the holder of that name is stopping, it waits for that. It fails if the holder is
+// running, if reg is itself stopping, or once shutdown is canceled.
+func (r *registry[T]) add(shutdown context.Context, reg *registration, value T) error {
 	for {
 		if shutdown.Err() != nil {
 			return errStopped
 		}
-		if err := l.ctx.Err(); err != nil {
+		if err := reg.ctx.Err(); err != nil {
 			return err
 		}
-		holder := r.addIfFree(l, value)
-		if holder == l {
+		holder := r.addIfFree(reg, value)
+		if holder == reg {
 			return nil
 		}
 		if !holder.isStopping() {
@@ -53,38 +53,38 @@ func (r *registry[T]) add(shutdown context.Context, l *lifetime, value T) error 
 		}
 		select {
 		case <-holder.stopped:
-		case <-l.ctx.Done():
+		case <-reg.ctx.Done():
 		case <-shutdown.Done(): // the holder may be waiting for the caller
 		}
 	}
 }
 
-// addIfFree returns who holds the name of l afterwards.
-func (r *registry[T]) addIfFree(l *lifetime, value T) *lifetime {
+// addIfFree returns who holds the name of reg afterwards.
+func (r *registry[T]) addIfFree(reg *registration, value T) *registration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, m := range r.members {
-		if m.name == l.name {
-			return m.lifetime
+	for _, e := range r.entries {
+		if e.name == reg.name {
+			return e.registration
 		}
 	}
-	r.members = append(r.members, member[T]{l, value})
-	return l
+	r.entries = append(r.entries, registryEntry[T]{reg, value})
+	return reg
 }
 
-// remove frees the name of l, and marks l as stopped.
-func (r *registry[T]) remove(l *lifetime) {
+// remove frees the name of reg, and marks reg as stopped.
+func (r *registry[T]) remove(reg *registration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.members = slices.DeleteFunc(r.members, func(m member[T]) bool { return m.lifetime == l })
-	close(l.stopped)
+	r.entries = slices.DeleteFunc(r.entries, func(e registryEntry[T]) bool { return e.registration == reg })
+	close(reg.stopped)
 }
 
 func (r *registry[T]) list() (values []T) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, m := range r.members {
-		values = append(values, m.value)
+	for _, e := range r.entries {
+		values = append(values, e.value)
 	}
 	return values
 }

@@ -29,7 +29,7 @@ var errShutdownTimeout = errors.New("reconciles or tasks are still running after
 // last two cases reconciles may still be running, although they are canceled and their writes fenced, so exit the process.
 func (m *Manager) Run(ctx context.Context) error {
 	logger := klog.FromContext(ctx)
-	if err := m.stages.beginRun(logger); err != nil {
+	if err := m.state.beginRun(logger); err != nil {
 		return err
 	}
 	logger.Info("Starting", "version", m.options.Version, "shard", m.options.Shard)
@@ -39,7 +39,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		defer stop()
 		context.AfterFunc(ctx, stop) // so that a second signal kills the process
 	}
-	stopWatchingContext := context.AfterFunc(ctx, m.stages.beginShutdown)
+	stopWatchingContext := context.AfterFunc(ctx, m.state.beginShutdown)
 	defer stopWatchingContext()
 
 	// What is started here outlives the last reconcile, and stops in reverse order.
@@ -49,7 +49,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	stopElection := m.election.Start(background)
 	electedAtOnce := m.isElectedWithin(electionHeadStart)
 	m.clusters.start(background)
-	m.stages.markStarted()
+	m.state.markStarted()
 
 	err := m.lead(electedAtOnce)
 
@@ -57,7 +57,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	stopEvents()
 	stopElection()
 	stopServers()
-	return m.stages.joinFailures(err)
+	return m.state.joinFailures(err)
 }
 
 // isElectedWithin returns true as soon as this process is elected, or false after the timeout or when the shutdown begins.
@@ -65,7 +65,7 @@ func (m *Manager) isElectedWithin(timeout time.Duration) bool {
 	select {
 	case <-m.election.Elected():
 		return true
-	case <-m.stages.stopping.Done():
+	case <-m.state.stopping.Done():
 		return false
 	case <-time.After(timeout):
 		return false
@@ -75,28 +75,28 @@ func (m *Manager) isElectedWithin(timeout time.Duration) bool {
 // lead waits for the Lease, lets the controllers and tasks run until the shutdown begins, and waits for them. If the Lease is
 // lost, it cancels them and returns at once.
 func (m *Manager) lead(electedAtOnce bool) error {
-	defer m.stages.abort()
+	defer m.state.abort()
 	select {
-	case <-m.stages.stopping.Done():
-		m.stages.waitForRunning() // they have not started, and return at once
+	case <-m.state.stopping.Done():
+		m.state.waitForRunning() // they have not started, and return at once
 		return nil
 	case <-m.election.Elected():
 	}
 
-	m.stages.runAsLeader(m.clusters.logUnusableCaches)
+	m.state.runAsLeader(m.clusters.logUnusableCaches)
 	if m.canary != nil {
-		m.stages.runAsLeader(func(ctx context.Context) error {
+		m.state.runAsLeader(func(ctx context.Context) error {
 			m.canary.Run(ctx)
 			return nil
 		})
 	}
 	m.clusters.activate(!electedAtOnce)
-	m.stages.markLeading()
+	m.state.markLeading()
 
 	select {
 	case <-m.election.Lost():
 		return election.ErrLeaseLost
-	case <-m.stages.stopping.Done():
+	case <-m.state.stopping.Done():
 		return m.drain()
 	}
 }
@@ -105,7 +105,7 @@ func (m *Manager) lead(electedAtOnce bool) error {
 func (m *Manager) drain() error {
 	ended := make(chan struct{})
 	go func() {
-		m.stages.waitForRunning()
+		m.state.waitForRunning()
 		close(ended)
 	}()
 	select {

@@ -15,7 +15,7 @@ import (
 // runner runs the workers of controllers. It decides when their reconciles start, and when the
 // reconciles are canceled.
 type runner struct {
-	stages          *stages
+	state           *processState
 	election        *election.Election
 	shutdownTimeout time.Duration
 }
@@ -23,28 +23,28 @@ type runner struct {
 // run waits until the controller can start, starts reconciles until the controller or the process
 // is stopping, and then waits for the running reconciles.
 func (r runner) run(c *managedController) {
-	ctx, cancel := withCancelAfter(c.ctx, r.stages.stopping)
+	ctx, cancel := withCancelAfter(c.ctx, r.state.stopping)
 	defer cancel()
 
 	// A standby gets this far, which makes it ready.
-	if !waitFor(ctx, r.stages.started) || !poll(ctx, func() bool { return c.syncError() == nil }) {
+	if !waitFor(ctx, r.state.started) || !poll(ctx, func() bool { return c.syncError() == nil }) {
 		return
 	}
 	c.hasSynced.Store(true)
 
-	if !waitFor(ctx, r.stages.leading) || !poll(ctx, c.canStart) {
+	if !waitFor(ctx, r.state.leading) || !poll(ctx, c.canStart) {
 		return
 	}
-	r.stages.logger.Info("Caches have synced, starting workers", "controller", c.name)
-	if err := r.runWorkers(klog.NewContext(ctx, r.stages.logger), c); err != nil {
-		r.stages.fail(err)
+	r.state.logger.Info("Caches have synced, starting workers", "controller", c.name)
+	if err := r.runWorkers(klog.NewContext(ctx, r.state.logger), c); err != nil {
+		r.state.fail(err)
 	}
 }
 
 // runWorkers starts reconciles until ctx is canceled, and waits for them. They are canceled only if the Lease is lost, or if they
 // are still running shortly before the shutdown timeout.
 func (r runner) runWorkers(ctx context.Context, c *managedController) error {
-	aborted, abort := context.WithCancel(r.stages.aborted)
+	aborted, abort := context.WithCancel(r.state.aborted)
 	defer abort()
 	timeToFinish := r.shutdownTimeout - min(cancelGracePeriod, r.shutdownTimeout/2)
 	context.AfterFunc(ctx, func() {

@@ -1,8 +1,8 @@
 // Package election lets one process at a time reconcile and write. It adds two things to client-go's LeaderElector: a deadline
-// after which the leader knows that it has to stop (lock.go), and a fence that rejects the writes of any other process (fence.go).
+// after which the leader knows that it has to stop (lock.go), and a fence that rejects the writes of any other process (transport.go).
 //
 //	e, err := election.New(config, lease, 15*time.Second)
-//	config.Wrap(e.Fence)
+//	config.Wrap(e.RejectNonLeaderWrites)
 //	stop := e.Start(ctx)
 //	defer stop()
 //	<-e.Elected()

@@ -66,7 +66,7 @@ func (acceptAll) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
 }
 
-func TestFenceAllowsWritesOnlyWhileTheLeaseIsHeld(t *testing.T) {
+func TestWritesAreAllowedOnlyWhileTheLeaseIsHeld(t *testing.T) {
 	renewed := func(age time.Duration) func(*Election) {
 		return func(e *Election) { e.lock.deadline.Store(new(time.Now().Add(renewDeadline - age))) }
 	}
@@ -95,7 +95,7 @@ func TestFenceAllowsWritesOnlyWhileTheLeaseIsHeld(t *testing.T) {
 					e = Disabled()
 				}
 				test.prepare(e)
-				transport := e.Fence(acceptAll{})
+				transport := e.RejectNonLeaderWrites(acceptAll{})
 
 				if _, err := transport.RoundTrip(httptest.NewRequest(http.MethodGet, "/", nil)); err != nil {
 					t.Errorf("GET: got the error %v, want none", err)

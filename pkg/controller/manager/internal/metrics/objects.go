@@ -23,8 +23,8 @@ const (
 	maxShards     = 100
 )
 
-// otherValues is the label value that stands for all beyond a limit.
-const otherValues = "_other"
+// overflowLabelValue is the label value that stands for all beyond a limit.
+const overflowLabelValue = "_other"
 
 // CollectNotReady counts the objects of a controller that are undecodable or have a Ready condition that is not True.
 // It leaves out paused objects, whose status is not kept up to date.
@@ -93,14 +93,14 @@ func kindOf(o informer.Object, known string) string {
 	return cmp.Or(o.GetObjectKind().GroupVersionKind().Kind, reflect.TypeOf(o).Elem().Name())
 }
 
-// limitNamespaces keeps the first maxNamespaces in alphabetical order, and moves the reasons of the rest to otherValues.
+// limitNamespaces keeps the first maxNamespaces in alphabetical order, and moves the reasons of the rest to overflowLabelValue.
 func limitNamespaces(reasons map[string][]string) {
 	if len(reasons) <= maxNamespaces {
 		return
 	}
 	namespaces := slices.Sorted(maps.Keys(reasons))
 	for _, namespace := range namespaces[maxNamespaces:] {
-		reasons[otherValues] = append(reasons[otherValues], reasons[namespace]...)
+		reasons[overflowLabelValue] = append(reasons[overflowLabelValue], reasons[namespace]...)
 		delete(reasons, namespace)
 	}
 }
@@ -120,13 +120,13 @@ func CollectShardObjects(samples chan<- prometheus.Metric, controller string, la
 	}
 }
 
-// countValues counts each of the first limit distinct values in alphabetical order, and the rest as otherValues.
+// countValues counts each of the first limit distinct values in alphabetical order, and the rest as overflowLabelValue.
 func countValues(values []string, limit int) map[string]int {
 	slices.Sort(values)
 	counts := map[string]int{}
 	for _, value := range values {
 		if counts[value] == 0 && len(counts) >= limit {
-			value = otherValues
+			value = overflowLabelValue
 		}
 		counts[value]++
 	}

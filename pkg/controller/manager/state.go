@@ -14,11 +14,11 @@ import (
 // to return.
 const cancelGracePeriod = 5 * time.Second
 
-// stages records how far the process has come: started, leading, stopping or aborted. Run advances
-// the stages in that order, and the other parts wait for them. A standby skips leading. stages also
+// processState records how far the process has come: started, leading, stopping or aborted. Run advances
+// the state in that order, and the other parts wait for it. A standby skips leading. processState also
 // counts the controllers and tasks that the shutdown has to wait for, and collects the errors that
 // have caused the shutdown. Its methods are safe for concurrent use.
-type stages struct {
+type processState struct {
 	hasRun atomic.Bool
 	logger klog.Logger // set by beginRun, so it can be read once an informer has started
 
@@ -36,15 +36,15 @@ type stages struct {
 	failures []error        // guarded by mu
 }
 
-func newStages() *stages {
-	s := &stages{started: make(chan struct{}), leading: make(chan struct{})}
+func newProcessState() *processState {
+	s := &processState{started: make(chan struct{}), leading: make(chan struct{})}
 	s.stopping, s.cancelStopping = context.WithCancel(context.Background())
 	s.aborted, s.cancelAborted = context.WithCancel(context.Background())
 	return s
 }
 
 // beginRun records that Run was called, and stores its logger. It fails if Run was called before.
-func (s *stages) beginRun(logger klog.Logger) error {
+func (s *processState) beginRun(logger klog.Logger) error {
 	if s.hasRun.Swap(true) {
 		return errors.New("a manager runs only once: create another")
 	}
@@ -53,20 +53,20 @@ func (s *stages) beginRun(logger klog.Logger) error {
 }
 
 // markStarted lets the controllers wait for their caches. It must be called only once.
-func (s *stages) markStarted() { close(s.started) }
+func (s *processState) markStarted() { close(s.started) }
 
 // markLeading lets the controllers and tasks start. It must be called only once.
-func (s *stages) markLeading() { close(s.leading) }
+func (s *processState) markLeading() { close(s.leading) }
 
 // beginShutdown cancels the tasks, and keeps the controllers from starting further reconciles.
-func (s *stages) beginShutdown() {
+func (s *processState) beginShutdown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cancelStopping()
 }
 
 // fail begins the shutdown, and records err for Run to return.
-func (s *stages) fail(err error) {
+func (s *processState) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failures = append(s.failures, err)
@@ -74,20 +74,20 @@ func (s *stages) fail(err error) {
 }
 
 // abort begins the shutdown if necessary, and then cancels the reconciles that are still running.
-func (s *stages) abort() {
+func (s *processState) abort() {
 	s.beginShutdown()
 	s.cancelAborted()
 }
 
 // joinFailures returns the errors that were passed to fail, followed by err.
-func (s *stages) joinFailures(err error) error {
+func (s *processState) joinFailures(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return errors.Join(append(s.failures, err)...)
 }
 
 // addRunning makes the shutdown wait until done is called. It fails if the shutdown has begun.
-func (s *stages) addRunning() (done func(), _ error) {
+func (s *processState) addRunning() (done func(), _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping.Err() != nil {
@@ -100,7 +100,7 @@ func (s *stages) addRunning() (done func(), _ error) {
 // runAsLeader calls task in the background once this process is the leader. The context of the task
 // is canceled when the shutdown begins, and the shutdown waits for the task. If the task returns an
 // error before the shutdown, the process fails with that error.
-func (s *stages) runAsLeader(task func(context.Context) error) {
+func (s *processState) runAsLeader(task func(context.Context) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping.Err() != nil {
@@ -119,4 +119,4 @@ func (s *stages) runAsLeader(task func(context.Context) error) {
 
 // waitForRunning waits until all controllers and tasks have returned. It must not be called before
 // the shutdown has begun.
-func (s *stages) waitForRunning() { s.running.Wait() }
+func (s *processState) waitForRunning() { s.running.Wait() }
