@@ -1,5 +1,7 @@
-// Package election lets one process at a time reconcile and write. It adds two things to client-go's LeaderElector: a deadline
-// after which the leader knows that it has to stop (lock.go), and a fence that rejects the writes of any other process (transport.go).
+// Package election ensures that only one process at a time reconciles and writes. It adds two
+// things to client-go's LeaderElector. The first is a deadline after which the leader stops unless
+// it has renewed the Lease (lock.go). The second is a transport wrapper that rejects writes while
+// this process is not the leader, which is also known as fencing (transport.go).
 //
 //	e, err := election.New(config, lease, 15*time.Second)
 //	config.Wrap(e.RejectNonLeaderWrites)
@@ -10,8 +12,9 @@
 //
 // # Limits
 //
-//   - A process leads at most once. After it has lost the Lease, it has to exit.
-//   - The fence decides when a request is sent. A write that is on its way at the deadline may still be applied.
+//   - A process becomes the leader at most once. After it loses the Lease, it must exit.
+//   - Leadership is checked only when a request is sent. The API server can still apply a write
+//     that is in flight when the deadline passes.
 package election
 
 import (
@@ -32,22 +35,29 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
-// MinLeaseDuration leaves more than a second between the renew deadline and the expiry. A standby compares renewals in
-// whole seconds, so it may start to count that much too early.
+// MinLeaseDuration is the shortest supported Lease duration. It leaves more than a second between
+// the leader's renew deadline and the expiry of the Lease. This margin is needed because the other
+// replicas compare renewal times in whole seconds, so they can consider the Lease expired up to a
+// second early.
 const MinLeaseDuration = 5 * time.Second
 
-// ErrLeaseLost says that this process was the leader, and no longer is.
+// ErrLeaseLost indicates that this process was the leader but has lost the Lease.
 var ErrLeaseLost = errors.New("leader election lost")
 
-// leaseTiming is what follows from the duration of the Lease.
+// leaseTiming holds the intervals and timeouts that are derived from the Lease duration.
 type leaseTiming struct {
-	renewDeadline  time.Duration // this long after its last renewal, the leader stops
-	retryPeriod    time.Duration // between renewals, and between the attempts of a standby
-	requestTimeout time.Duration // two requests that hang must not cost the Lease
+	// renewDeadline is how long the leader continues after its last successful renewal.
+	renewDeadline time.Duration
+	// retryPeriod is the time between renewals, and between attempts to acquire the Lease.
+	retryPeriod time.Duration
+	// requestTimeout is short enough that the leader keeps the Lease even if two requests hang.
+	requestTimeout time.Duration
 }
 
-// timingFor gives a Lease of 15 seconds the timing of Kubernetes components: a renew deadline of 10 seconds and a retry period
-// of 2. A shorter Lease scales both down. A longer one extends only the deadline, so a released Lease is taken over just as quickly.
+// timingFor returns the timing for a Lease of the given duration. For 15 seconds, it returns the
+// values that Kubernetes components use: a renew deadline of 10 seconds and a retry period of 2
+// seconds. For a shorter Lease, both values are scaled down. For a longer Lease, the retry period
+// stays at 2 seconds, so that a released Lease is taken over just as quickly.
 func timingFor(leaseDuration time.Duration) leaseTiming {
 	renewDeadline := leaseDuration - min(leaseDuration/3, 5*time.Second)
 	return leaseTiming{
@@ -57,7 +67,8 @@ func timingFor(leaseDuration time.Duration) leaseTiming {
 	}
 }
 
-// Election is this process's part in a leader election. It is safe for concurrent use.
+// Election acquires and renews a Lease for this process, and reports whether the process is the
+// leader. It is safe for concurrent use.
 type Election struct {
 	elector *leaderelection.LeaderElector // nil if the election is disabled
 	lock    *timedLock
@@ -66,8 +77,9 @@ type Election struct {
 	stopped atomic.Bool
 }
 
-// New returns an Election for a Lease. The holder's identity is the host name, "_" and a UUID. New sends no request, and fails
-// if config is invalid or the host name is unknown.
+// New returns an Election that uses the given Lease. This process identifies itself as "<host
+// name>_<UUID>". New sends no request. It returns an error if config is invalid or the host name
+// cannot be determined.
 func New(config *rest.Config, lease cache.ObjectName, leaseDuration time.Duration) (*Election, error) {
 	timing := timingFor(leaseDuration)
 	leaseLock, err := newLeaseLock(config, lease, timing.requestTimeout)
@@ -112,15 +124,18 @@ func newLeaseLock(config *rest.Config, lease cache.ObjectName, requestTimeout ti
 	}, nil
 }
 
-// Disabled returns an Election without a Lease, in which this process is the leader until it stops.
+// Disabled returns an Election that uses no Lease. This process is the leader from the start, until
+// the Election is stopped.
 func Disabled() *Election {
-	e := &Election{lock: newTimedLock(nil, 0), elected: make(chan struct{})} // no elector ever uses the lock
+	// The timedLock wraps nil, because there is no elector that would use it.
+	e := &Election{lock: newTimedLock(nil, 0), elected: make(chan struct{})}
 	close(e.elected)
 	return e
 }
 
-// Start acquires and renews the Lease in the background. stop closes the fence, releases the Lease unless that is lost, and
-// waits for the elector.
+// Start acquires and renews the Lease in the background until the returned stop function is called.
+// stop first makes IsLeader return false, so that further writes are rejected. It then releases the
+// Lease, unless the Lease is already lost, and waits for the background goroutine to exit.
 func (e *Election) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -134,14 +149,18 @@ func (e *Election) Start(ctx context.Context) (stop func()) {
 	}
 }
 
-// Elected is closed when this process becomes the leader.
+// Elected returns a channel that is closed when this process becomes the leader.
 func (e *Election) Elected() <-chan struct{} { return e.elected }
 
-// Lost is closed when the renew deadline passes, when the Lease is seen with another holder, and by Abandon.
+// Lost returns a channel that is closed when this process loses the Lease. This happens when the
+// renew deadline passes, when another process is found to hold the Lease, or when Abandon is
+// called.
 func (e *Election) Lost() <-chan struct{} { return e.lock.lost }
 
-// IsLeader reports whether this process may reconcile and write. It reads the clock, so it is right even in the first instant
-// after the process was suspended, when Lost may not be closed yet.
+// IsLeader reports whether this process is the leader and is therefore allowed to reconcile and
+// write. It compares the renew deadline with the current time on every call. The result is thus
+// correct even right after a suspended process resumes, when the Lost channel might not be closed
+// yet.
 func (e *Election) IsLeader() bool {
 	if e.stopped.Load() {
 		return false
@@ -149,11 +168,14 @@ func (e *Election) IsLeader() bool {
 	return e.elector == nil || e.lock.isHeld()
 }
 
-// Abandon stops renewing the Lease without releasing it, so the next leader has to wait until it expires.
+// Abandon stops renewing the Lease without releasing it, so the next leader has to wait until it
+// expires.
 func (e *Election) Abandon() { e.lock.abandon() }
 
-// SetLabel adds a label to the Lease, from the next renewal on. It must be valid, or every renewal fails.
+// SetLabel sets a label on the Lease. The label is written with the next renewal. The key and the
+// value must be valid for a label, or every renewal fails.
 func (e *Election) SetLabel(key, value string) { e.labels.set(key, value) }
 
-// Elector returns client-go's elector, which knows who the leader is, or nil if the election is disabled.
+// Elector returns the underlying client-go LeaderElector, which can report the current leader. It
+// returns nil if leader election is disabled.
 func (e *Election) Elector() *leaderelection.LeaderElector { return e.elector }

@@ -24,8 +24,10 @@ const (
 // memoryLock is a Lease that nobody holds at first.
 type memoryLock struct {
 	resourcelock.Interface
-	record          resourcelock.LeaderElectionRecord
-	renewalsTimeOut bool // each after a second; the Lease can still be acquired and released
+	record resourcelock.LeaderElectionRecord
+	// renewalsTimeOut makes each renewal time out after a second. The Lease can still be acquired
+	// and released.
+	renewalsTimeOut bool
 }
 
 func (l *memoryLock) Get(context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
@@ -131,7 +133,8 @@ func TestLeaderThatCannotRenewStopsAtTheDeadlineAndDoesNotRelease(t *testing.T) 
 	})
 }
 
-// A process that resumes finds the deadline passed, and its goroutines and timers wake up in any order.
+// When a suspended process resumes, its deadline has passed, and its goroutines and timers wake up
+// in any order.
 func TestResumedLeaderDoesNotRenew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, lock := newElection(t)
@@ -140,7 +143,7 @@ func TestResumedLeaderDoesNotRenew(t *testing.T) {
 		advance(time.Second)
 		renewed := lock.record.RenewTime
 
-		e.lock.deadline.Store(new(time.Now())) // its timer is late
+		e.lock.deadline.Store(new(time.Now())) // the deadline passes before the timer fires
 
 		if e.IsLeader() {
 			t.Error("IsLeader is true, want false before the timer has fired")

@@ -8,7 +8,8 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
-// leaseLabels are the labels of the Lease. Unlike LeaseLock.Labels, they may change while the elector runs.
+// leaseLabels holds the labels to set on the Lease. Unlike LeaseLock.Labels, it can safely be
+// changed while the leader election is running.
 type leaseLabels struct {
 	mu  sync.Mutex
 	all map[string]string
@@ -29,7 +30,8 @@ func (l *leaseLabels) clone() map[string]string {
 	return maps.Clone(l.all)
 }
 
-// labeledLock writes the current labels with each record.
+// labeledLock wraps a LeaseLock so that every create or update of the Lease also writes the current
+// labels.
 type labeledLock struct {
 	*resourcelock.LeaseLock
 	labels *leaseLabels

@@ -9,21 +9,26 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
-// timedLock knows until when this process may act as the leader. The elector does not: it counts the renew deadline
-// from its first failed attempt, not from its last renewal, and so goes on even after the Lease has expired.
+// timedLock wraps a resource lock and tracks the deadline until which this process is allowed to
+// act as the leader. The deadline is renewDeadline after the last successful renewal. client-go's
+// LeaderElector instead measures from its first failed attempt, so it can keep leading after the
+// Lease has expired.
 //
-// A Lease that is lost stays lost. All requests then fail without being sent, because the elector would otherwise
-// acquire it again, or release it although it may be another's.
+// Losing the Lease is permanent. After that, Get, Create and Update fail without sending a request.
+// Otherwise the LeaderElector would acquire the Lease again, or would release a Lease that another
+// process might hold.
 type timedLock struct {
 	resourcelock.Interface
 	renewDeadline time.Duration
 
-	// lost is closed at the deadline, when the Lease is seen with another holder, or by abandon.
+	// lost is closed when the deadline passes, when another process is found to hold the Lease, or
+	// when abandon is called.
 	lost    chan struct{}
 	abandon func()
 
 	deadline atomic.Pointer[time.Time] // nil until the Lease is acquired
-	timer    *time.Timer               // calls abandon at the deadline; only the elector's goroutine uses it
+	// timer calls abandon at the deadline. Only the LeaderElector's goroutine accesses this field.
+	timer *time.Timer
 }
 
 func newTimedLock(lock resourcelock.Interface, renewDeadline time.Duration) *timedLock {
@@ -37,7 +42,8 @@ func (l *timedLock) isLost() bool {
 	select {
 	case <-l.lost:
 		return true
-	default: // the timer may be late
+	default:
+		// Check the clock too, because the timer can fire late.
 		deadline := l.deadline.Load()
 		return deadline != nil && !time.Now().Before(*deadline)
 	}
@@ -49,7 +55,8 @@ func (l *timedLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord
 	}
 	record, raw, err := l.Interface.Get(ctx)
 	if err == nil && l.isHeld() && record.HolderIdentity != "" && record.HolderIdentity != l.Identity() {
-		l.abandon() // somebody has deleted or edited the Lease, and a standby has taken it
+		// The Lease was deleted or edited, and another replica has acquired it since.
+		l.abandon()
 	}
 	return record, raw, err
 }
@@ -62,8 +69,10 @@ func (l *timedLock) Update(ctx context.Context, r resourcelock.LeaderElectionRec
 	return l.write(ctx, r, l.Interface.Update)
 }
 
-// write sends a record and, if that succeeds in time, extends the deadline. That counts from the record's RenewTime, which is
-// before the request, because a standby may start to count as soon as the API server has stored the record.
+// write creates or updates the Lease by calling send. If the request succeeds before the current
+// deadline, write extends the deadline. The new deadline is measured from r.RenewTime, which is set
+// before the request is sent. Measuring from the response would be unsafe, because other replicas
+// can start their expiry timers as soon as the API server stores the record.
 func (l *timedLock) write(ctx context.Context, r resourcelock.LeaderElectionRecord,
 	send func(context.Context, resourcelock.LeaderElectionRecord) error) error {
 	if l.isLost() {

@@ -7,7 +7,8 @@ import (
 
 var errNotLeader = errors.New("this process is not the leader")
 
-// RejectNonLeaderWrites is for rest.Config.Wrap. It rejects all requests but GET unless this process is the leader.
+// RejectNonLeaderWrites wraps a transport so that write requests fail while this process is not the
+// leader. Every request other than GET counts as a write. Pass this method to rest.Config.Wrap.
 func (e *Election) RejectNonLeaderWrites(next http.RoundTripper) http.RoundTripper {
 	return leaderOnlyTransport{election: e, next: next}
 }
@@ -22,7 +23,7 @@ func (t leaderOnlyTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 		return t.next.RoundTrip(r)
 	}
 	if r.Body != nil {
-		r.Body.Close() // a RoundTripper has to, even if it fails
+		r.Body.Close() // a RoundTripper must close the body even if it fails
 	}
 	return nil, errNotLeader
 }

@@ -15,16 +15,22 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
-// Controller has the metrics that one controller records while it runs. It is safe for concurrent use.
+// Controller holds the metrics that one controller records while it runs. It is safe for concurrent
+// use.
 type Controller struct {
-	registry *prometheus.Registry // of its own, so that the series go when the controller does
+	// Each controller uses a separate registry, so that its series disappear when the controller is
+	// removed.
+	registry *prometheus.Registry
 
 	reconcileDuration *prometheus.HistogramVec
 	queueDuration     *prometheus.HistogramVec
-	convergence       *prometheus.HistogramVec // a vector without labels, so that it has no series before its first value
+	// convergence is a vector without labels, so that it exports no series until the first value is
+	// observed.
+	convergence *prometheus.HistogramVec
 }
 
-// NewController returns the metrics of a controller, with its name in the label controller.
+// NewController returns the metrics for a controller. name is the value of their "controller"
+// label.
 func NewController(name string) *Controller {
 	registry := prometheus.NewRegistry()
 	factory, labels := promauto.With(registry), prometheus.Labels{"controller": name}
@@ -50,16 +56,17 @@ func NewController(name string) *Controller {
 	}
 }
 
-// Collect sends the current values.
+// Collect sends the current values of the controller's metrics to samples.
 func (c *Controller) Collect(samples chan<- prometheus.Metric) { c.registry.Collect(samples) }
 
-// recordReconcile is called after each reconcile.
+// recordReconcile records how long a reconcile took and how long its key waited in the queue.
 func (c *Controller) recordReconcile(outcome controller.Outcome) {
 	c.reconcileDuration.WithLabelValues(string(outcome.Result)).Observe(outcome.Duration.Seconds())
 	c.queueDuration.WithLabelValues(outcome.Priority.String()).Observe(outcome.QueueDuration.Seconds())
 }
 
-// Instrument returns the options of a queue that reports to c. It keeps the MetricsProvider and the OnReconcile of o.
+// Instrument returns a copy of o that makes a queue record its metrics in c. If o.MetricsProvider
+// is set, it is kept. If o.OnReconcile is set, it is still called.
 func (c *Controller) Instrument(o controller.Options) controller.Options {
 	if o.MetricsProvider == nil {
 		o.MetricsProvider = workqueueProvider{promauto.With(c.registry)}
@@ -74,10 +81,13 @@ func (c *Controller) Instrument(o controller.Options) controller.Options {
 	return o
 }
 
-// ConvergenceHandler returns a handler for the primary informer. It measures the time from when a watch delivers a new spec
-// until the object is Ready.
+// ConvergenceHandler returns an event handler that measures how long objects take to become Ready.
+// The measurement starts when a watch delivers a new object or a changed spec. Add the handler to
+// the informer for the kind that the controller reconciles.
 func (c *Controller) ConvergenceHandler() cache.ResourceEventHandler {
-	var changedAt sync.Map // from cache.ObjectName to time.Time; the handler is called for several namespaces concurrently
+	// changedAt maps a cache.ObjectName to the time.Time of the object's last spec change. It is a
+	// sync.Map, because the informers of several namespaces call the handler concurrently.
+	var changedAt sync.Map
 	return cache.ResourceEventHandlerDetailedFuncs{
 		AddFunc: func(o any, isInInitialList bool) {
 			if !isInInitialList {
@@ -91,7 +101,9 @@ func (c *Controller) ConvergenceHandler() cache.ResourceEventHandler {
 				changedAt.Store(key, time.Now())
 			}
 			if pause.IsPaused(o) || pause.IsPaused(before.(metav1.Object)) {
-				changedAt.Delete(key) // a pause says nothing about how fast the controller is
+				// Discard the measurement, because the time spent paused does not reflect the speed
+				// of the controller.
+				changedAt.Delete(key)
 			}
 			if since, found := changedAt.Load(key); found && isReady(o) {
 				changedAt.Delete(key)
@@ -99,7 +111,9 @@ func (c *Controller) ConvergenceHandler() cache.ResourceEventHandler {
 			}
 		},
 		DeleteFunc: func(o any) {
-			if key, err := cache.DeletionHandlingObjectToName(o); err == nil { // what has no name was never stored
+			// The error can be ignored, because an object without a name is never stored in
+			// changedAt.
+			if key, err := cache.DeletionHandlingObjectToName(o); err == nil {
 				changedAt.Delete(key)
 			}
 		},

@@ -15,19 +15,23 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// The metrics in this file count objects by labels whose values tenants choose, so the number of values is bounded.
-// Reasons are limited per namespace, so that no tenant can hide another's.
+// These constants limit the number of distinct label values, because the cluster's users control
+// the namespaces, reasons and shards that appear in the metrics. maxReasons applies to each
+// namespace separately, so that one tenant cannot crowd out the reasons of another tenant.
 const (
 	maxNamespaces = 500
 	maxReasons    = 10
 	maxShards     = 100
 )
 
-// overflowLabelValue is the label value that stands for all beyond a limit.
+// overflowLabelValue replaces the value of a metric label once the limit on distinct values is
+// reached.
 const overflowLabelValue = "_other"
 
-// CollectNotReady counts the objects of a controller that are undecodable or have a Ready condition that is not True.
-// It leaves out paused objects, whose status is not kept up to date.
+// CollectNotReady sends the number of objects in the given informers that are not ready, by
+// namespace and reason. An object is not ready if it cannot be decoded, or if it has a Ready
+// condition whose status is not True. Paused objects are skipped, because their status is not kept
+// up to date.
 func CollectNotReady(samples chan<- prometheus.Metric, controller string, primary []*informer.Informer) {
 	kind, reasons := notReadyReasons(primary)
 	limitNamespaces(reasons)
@@ -40,7 +44,8 @@ func CollectNotReady(samples chan<- prometheus.Metric, controller string, primar
 	}
 }
 
-// notReadyReasons returns the kind of the objects, and by namespace a reason for each one that is not Ready.
+// notReadyReasons finds the objects in the given informers that are not ready. It returns their
+// kind, and a map from each namespace to a list with one reason per object.
 func notReadyReasons(primary []*informer.Informer) (kind string, reasons map[string][]string) {
 	reasons = map[string][]string{}
 	for _, i := range primary {
@@ -63,7 +68,8 @@ func notReadyReasons(primary []*informer.Informer) (kind string, reasons map[str
 	return kind, reasons
 }
 
-// CollectPaused counts the paused objects of a controller. The reason for a pause is free text, so it is not a label.
+// CollectPaused sends the number of paused objects in the given informers, by namespace. The reason
+// for a pause is not used as a label, because it is free text.
 func CollectPaused(samples chan<- prometheus.Metric, controller string, primary []*informer.Informer) {
 	var kind string
 	var namespaces []string
@@ -83,9 +89,12 @@ func CollectPaused(samples chan<- prometheus.Metric, controller string, primary 
 	}
 }
 
-// kindOf returns the kind of o. known is the kind of an earlier object of the same resource, or "". For an undecodable
-// object, kindOf prefers known, because protobuf does not carry the kind. For a decoded object, it falls back to the name of
-// the Go type, because a typed object often has an empty TypeMeta.
+// kindOf returns the kind of o. known is the kind of another object of the same resource, or "" if
+// the caller does not know the kind yet.
+//
+// If o could not be decoded, kindOf prefers known, because an object encoded as protobuf does not
+// include its kind. If o was decoded but its TypeMeta is empty, which is common for typed objects,
+// kindOf returns the name of the Go type.
 func kindOf(o informer.Object, known string) string {
 	if undecodable, ok := o.(*informer.UndecodableError); ok {
 		return cmp.Or(known, undecodable.Kind)
@@ -93,7 +102,9 @@ func kindOf(o informer.Object, known string) string {
 	return cmp.Or(o.GetObjectKind().GroupVersionKind().Kind, reflect.TypeOf(o).Elem().Name())
 }
 
-// limitNamespaces keeps the first maxNamespaces in alphabetical order, and moves the reasons of the rest to overflowLabelValue.
+// limitNamespaces limits the number of namespaces in reasons, which maps namespaces to lists of
+// reasons. It keeps the first maxNamespaces namespaces in alphabetical order, and merges the
+// remaining namespaces under the key "_other".
 func limitNamespaces(reasons map[string][]string) {
 	if len(reasons) <= maxNamespaces {
 		return
@@ -105,7 +116,8 @@ func limitNamespaces(reasons map[string][]string) {
 	}
 }
 
-// CollectShardObjects counts objects by their shard label. An empty label, which no shard selects, counts as "_empty".
+// CollectShardObjects sends the number of objects in the given informers for each value of the
+// shard label. Objects with an empty value belong to no shard, and are reported as "_empty".
 func CollectShardObjects(samples chan<- prometheus.Metric, controller string, labeled []*informer.Informer) {
 	var shards []string
 	for _, i := range labeled {
@@ -120,7 +132,9 @@ func CollectShardObjects(samples chan<- prometheus.Metric, controller string, la
 	}
 }
 
-// countValues counts each of the first limit distinct values in alphabetical order, and the rest as overflowLabelValue.
+// countValues returns how often each value occurs in values, which it sorts in place. Only the
+// first limit distinct values in alphabetical order are counted separately. All remaining values
+// are counted together under "_other".
 func countValues(values []string, limit int) map[string]int {
 	slices.Sort(values)
 	counts := map[string]int{}

@@ -13,10 +13,11 @@ type Process struct {
 	Version   string
 	LeaseName string
 	IsLeader  bool
-	Canary    *canary.Canary // nil if it is disabled
+	Canary    *canary.Canary // nil if the canary is disabled
 }
 
-// CollectProcess sends the metrics that exist once in a process.
+// CollectProcess sends the process-wide metrics to samples. They report the version, whether the
+// process is the leader, and when a watch last delivered a write to the canary Lease.
 func CollectProcess(samples chan<- prometheus.Metric, p Process) {
 	samples <- gauge("steadwatch_build_info", "Always 1.", prometheus.Labels{"version": p.Version, "go_version": runtime.Version()}, 1)
 
@@ -27,7 +28,8 @@ func CollectProcess(samples chan<- prometheus.Metric, p Process) {
 	samples <- gauge("leader_election_master_status", "1 if this process is the leader.", prometheus.Labels{"name": p.LeaseName}, isLeader)
 
 	if p.Canary != nil {
-		lastObserved := max(p.Canary.LastObserved().Unix(), 0) // the zero time is before 1970
+		// Report 0 for the zero time, whose Unix time is negative.
+		lastObserved := max(p.Canary.LastObserved().Unix(), 0)
 		samples <- gauge("steadwatch_canary_last_observed_timestamp_seconds",
 			"Time of the latest canary write that a watch has delivered; 0 if there is none.", nil, float64(lastObserved))
 	}

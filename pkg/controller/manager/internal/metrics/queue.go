@@ -8,7 +8,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
-// CollectQueue sends the metrics that are read from a controller's queue.
+// CollectQueue reads the current state of a controller's queue, and sends it to samples as metrics.
 func CollectQueue(samples chan<- prometheus.Metric, queue *controller.Queue) {
 	collectFailing(samples, queue)
 	collectWorkerSeconds(samples, queue)
@@ -28,7 +28,9 @@ func collectFailing(samples chan<- prometheus.Metric, queue *controller.Queue) {
 	samples <- gauge("steadwatch_failing_longest_seconds", "How long the oldest of them has been failing.", labels, longest.Seconds())
 }
 
-// collectWorkerSeconds asks the queue, because a counter of outcomes would not show a reconcile while it hangs.
+// collectWorkerSeconds sends the total time that workers have spent on reconciles, for each
+// priority. It reads the time from the queue, which includes running reconciles. A counter that is
+// incremented after each reconcile would miss a reconcile that hangs.
 func collectWorkerSeconds(samples chan<- prometheus.Metric, queue *controller.Queue) {
 	for priority := range queue.Options.Shares {
 		labels := prometheus.Labels{"controller": queue.Name, "priority": priority.String()}

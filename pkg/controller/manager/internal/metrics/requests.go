@@ -10,18 +10,20 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Requests counts and times the requests to one cluster, under the names that Kubernetes components use. It is safe for
-// concurrent use.
+// Requests records the number and the duration of the API requests to one cluster. It uses the same
+// metric names as Kubernetes components. It is safe for concurrent use.
 type Requests struct {
 	total    *prometheus.CounterVec
 	duration *prometheus.HistogramVec
 }
 
-// NewRequests returns the metrics for a cluster. The name of the process's own cluster is "".
+// NewRequests returns the request metrics for the cluster with the given name. Pass "" for the
+// manager's own cluster.
 func NewRequests(cluster string) *Requests {
 	labels := prometheus.Labels{}
 	if cluster != "" {
-		labels["watched_cluster"] = cluster // two may have the same host
+		// The host label is not enough, because two clusters can have the same host.
+		labels["watched_cluster"] = cluster
 	}
 	return &Requests{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -33,13 +35,15 @@ func NewRequests(cluster string) *Requests {
 	}
 }
 
-// Collect sends the current values.
+// Collect sends the current values of the request metrics to samples.
 func (m *Requests) Collect(samples chan<- prometheus.Metric) {
 	m.total.Collect(samples)
 	m.duration.Collect(samples)
 }
 
-// Instrument is for rest.Config.Wrap. client-go's own hooks for this are global, and racy to set while any client runs.
+// Instrument wraps a transport so that its requests are recorded in m. Pass this method to
+// rest.Config.Wrap. client-go's own metrics hooks are not used, because they are global, and
+// setting them while any client is running is a data race.
 func (m *Requests) Instrument(next http.RoundTripper) http.RoundTripper {
 	return instrumentedTransport{metrics: m, next: next}
 }
@@ -53,7 +57,8 @@ func (t instrumentedTransport) RoundTrip(r *http.Request) (*http.Response, error
 	start := time.Now()
 	response, err := t.next.RoundTrip(r)
 	if err != nil && errors.Is(r.Context().Err(), context.Canceled) {
-		return nil, err // not counted: this process has ended it, for example by stopping an informer
+		// Do not count a request that this process canceled, for example by stopping an informer.
+		return nil, err
 	}
 	code := "<error>"
 	if err == nil {

@@ -2,12 +2,14 @@ package metrics
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// gauge returns a sample for one scrape. It panics if the value of a label is not UTF-8, so sanitize what a tenant chooses.
+// gauge returns a constant gauge metric for a single scrape. It panics if a label value is not
+// valid UTF-8, so the caller must sanitize values that come from users.
 func gauge(name, help string, labels prometheus.Labels, value float64) prometheus.Metric {
 	return prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels), prometheus.GaugeValue, value)
 }
 
-// counter is like gauge, for a value that only grows.
+// counter returns a constant counter metric for a single scrape. It panics if a label value is not
+// valid UTF-8.
 func counter(name, help string, labels prometheus.Labels, value float64) prometheus.Metric {
 	return prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels), prometheus.CounterValue, value)
 }

@@ -6,8 +6,8 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-// workqueueProvider is a workqueue.MetricsProvider. client-go decides which metrics there are, and they have the names that
-// Kubernetes components use.
+// workqueueProvider implements workqueue.MetricsProvider. It creates the metrics that client-go's
+// workqueue asks for, with the same names that Kubernetes components use.
 type workqueueProvider struct{ factory promauto.Factory }
 
 func (p workqueueProvider) NewDepthMetric(queue string) workqueue.GaugeMetric {
