@@ -43,7 +43,8 @@ type change struct {
 	object    *unstructured.Unstructured
 }
 
-// request is a parsed HTTP request. The namespace and the name are empty if it is for all.
+// request is a parsed HTTP request. The namespace is empty in a request for all namespaces, and the
+// name is empty in a request for a collection.
 type request struct {
 	objectKey
 	method   string
@@ -61,7 +62,7 @@ func (r request) selects(key objectKey, o *unstructured.Unstructured) bool {
 type watcher struct {
 	request request
 	changes chan change
-	silent  bool // it neither delivers nor ends
+	silent  bool // true if the watch stays open but delivers nothing
 }
 
 func newAPIServer() *apiServer {
@@ -78,7 +79,8 @@ func (s *apiServer) reject(matches func(request) bool) {
 	}
 }
 
-// hang leaves new matching requests without a response. nil ends that for later ones.
+// hang makes new matching requests hang without a response. After hang(nil), later requests are
+// served again.
 func (s *apiServer) hang(matches func(request) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,26 +19,29 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// clusterSet holds the Manager's own cluster and the clusters that were added. It starts, activates
-// and stops their informers. Its methods are safe for concurrent use.
+// clusterSet holds the Manager's own cluster and the clusters that were added with AddCluster. It
+// starts their informers, enables their event handlers when this process becomes the leader, and
+// stops the informers. Its methods are safe for concurrent use.
 type clusterSet struct {
 	options  *Options
 	state    *processState
 	election *election.Election
-	// waitForControllers is called with the name of a cluster before its informers are stopped.
+	// waitForControllers waits for the stopping controllers that use the given cluster. It is
+	// called before the informers of that cluster are stopped.
 	waitForControllers func(cluster string)
 
 	ownFactory  *shared.Factory
 	ownRequests *metrics.Requests
 	registry    registry[*cluster] // holds the added clusters
 
-	// mu is held while factories are started or activated. So a cluster that is added at the same
-	// time is either handled by start and activate, or is brought to their state by register.
+	// mu is held while factories are started or activated. This guarantees that the factory of a
+	// concurrently added cluster is not missed. Either start and activate find the cluster in the
+	// registry, or register starts and activates the factory itself.
 	mu                  sync.Mutex
 	isStarted, isActive bool
 }
 
-// add adds a cluster and returns its factory. Manager.AddCluster documents the details.
+// add adds a cluster and returns its informer factory. See Manager.AddCluster for details.
 func (s *clusterSet) add(ctx context.Context, name string, config *rest.Config, namespaces []string) (*shared.Factory, error) {
 	config = s.options.clientConfig(config)
 	c := newCluster(ctx, name, config)
@@ -54,22 +57,25 @@ func (s *clusterSet) add(ctx context.Context, name string, config *rest.Config, 
 	return c.factory, nil
 }
 
-// register adds a cluster to the registry, once its name is free. If the other factories have been
-// started or activated, register does the same with the factory of the cluster.
+// register adds c to the registry. If a cluster with the same name is stopping, register first
+// waits for it to stop. If the factories of the other clusters are already started or activated,
+// register also starts or activates the factory of c.
 func (s *clusterSet) register(c *cluster) error {
 	if err := s.registry.add(s.state.stopping, c.registration, c); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// stop lists the registry only after the shutdown has begun. If the shutdown has not begun by
-	// now, stop will find this cluster. Otherwise stop may have missed it.
+	// The stop method reads the registry only after the shutdown has started. If the shutdown has
+	// not started yet, stop will find this cluster. Otherwise stop might have missed the cluster,
+	// so remove it here.
 	if s.state.stopping.Err() != nil {
 		s.registry.remove(c.registration)
 		return errStopped
 	}
 	if s.isStarted {
-		c.factory.Start(klog.NewContext(context.Background(), s.state.logger)) // runs until unregister
+		// The factory runs until unregister shuts it down.
+		c.factory.Start(klog.NewContext(context.Background(), s.state.logger))
 	}
 	if s.isActive {
 		c.factory.Activate()
@@ -77,18 +83,20 @@ func (s *clusterSet) register(c *cluster) error {
 	return nil
 }
 
-// unregister stops the informers of a cluster, closes its connections and frees its name. It first
-// waits for the reconciles of the controllers that use the cluster and are stopping too.
+// unregister stops the informers of c, closes its connections and frees its name. If controllers
+// that use the cluster are also stopping, unregister first waits for their reconciles to finish.
 func (s *clusterSet) unregister(c *cluster) {
 	s.waitForControllers(c.name)
-	if c.shutdownErr = shutDown(c.factory); c.shutdownErr != nil { // then an informer has run, so the logger is set
+	// shutDown can only fail if an informer was started, so the logger is already set.
+	if c.shutdownErr = shutDown(c.factory); c.shutdownErr != nil {
 		s.state.logger.Error(c.shutdownErr, "Removing a cluster without waiting for its informers", "cluster", c.name)
 	}
 	c.dialer.CloseAll()
 	s.registry.remove(c.registration)
 }
 
-// factories returns the factory of each cluster, beginning with the Manager's own.
+// factories returns the informer factories of all clusters. The factory of the Manager's own
+// cluster comes first.
 func (s *clusterSet) factories() []*shared.Factory {
 	factories := []*shared.Factory{s.ownFactory}
 	for _, c := range s.registry.list() {
@@ -107,8 +115,9 @@ func (s *clusterSet) start(ctx context.Context) {
 	s.isStarted = true
 }
 
-// activate makes the informers of all clusters call their event handlers. If confirm is true, each
-// cache can be used only after a consistent read has confirmed it.
+// activate lets the informers of all clusters start calling their event handlers. It is called when
+// this process becomes the leader. If confirm is true, each cache is unusable until a consistent
+// read from the API server shows that the cache is up to date.
 func (s *clusterSet) activate(confirm bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,8 +133,8 @@ func (s *clusterSet) activate(confirm bool) {
 	s.isActive = true
 }
 
-// stop stops the informers of all clusters, and waits for them. It must not be called before the
-// shutdown has begun.
+// stop stops the informers of all clusters and waits for them to exit. Call it only after the
+// shutdown has started.
 func (s *clusterSet) stop() error {
 	clusters := s.registry.list()
 	for _, c := range clusters {
@@ -139,8 +148,9 @@ func (s *clusterSet) stop() error {
 	return errors.Join(errs...)
 }
 
-// logUnusableCaches logs each cache that has not synced or is not confirmed, twice a minute, until
-// ctx is canceled.
+// logUnusableCaches logs an error every 30 seconds for each cache that reconciles cannot use yet.
+// Such a cache has not synced, or is still being checked against the API server after a change of
+// leader. logUnusableCaches returns when ctx is canceled.
 func (s *clusterSet) logUnusableCaches(ctx context.Context) error {
 	logger := s.state.logger
 	return wait.PollUntilContextCancel(ctx, 30*time.Second, false, func(context.Context) (bool, error) {
@@ -153,7 +163,7 @@ func (s *clusterSet) logUnusableCaches(ctx context.Context) error {
 	})
 }
 
-// collect sends the metrics of the requests to all clusters.
+// collect sends the API request metrics of all clusters to samples.
 func (s *clusterSet) collect(samples chan<- prometheus.Metric) {
 	s.ownRequests.Collect(samples)
 	for _, c := range s.registry.list() {

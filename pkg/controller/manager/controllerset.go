@@ -15,23 +15,25 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// controllerSet holds the controllers of a Manager. It runs each controller from Add until the
-// controller has stopped. Its methods are safe for concurrent use.
+// controllerSet holds the controllers of a Manager. It runs each controller in a goroutine, and
+// removes the controller after it stops. Its methods are safe for concurrent use.
 type controllerSet struct {
 	options  *Options
 	state    *processState
 	election *election.Election
-	factory  *shared.Factory // belongs to the Manager's own cluster
+	factory  *shared.Factory // the factory of the Manager's own cluster
 	debug    *explain.Handler
 
 	registry registry[*managedController]
 }
 
-// add sets a controller up and runs it in the background. Manager.Add documents the details.
+// add sets up a controller and runs it in the background. See Manager.Add for details.
 func (s *controllerSet) add(ctx context.Context, name string, o controller.Options, setup SetupFunc) error {
 	c := newManagedController(ctx, name, s.options.QueueOptions(o), s.factory)
 	isAdded := false
-	defer func() { // deferred because setup may panic, and a caller that is a reconcile survives the panic
+	// Clean up in a deferred call, because setup can panic. If Add was called from a reconcile, the
+	// panic is recovered and the process keeps running.
+	defer func() {
 		if !isAdded {
 			c.release()
 		}
@@ -67,27 +69,32 @@ func (s *controllerSet) runner() runner {
 	return runner{state: s.state, election: s.election, shutdownTimeout: s.options.ShutdownTimeout}
 }
 
-// register adds a controller to the registry, once its name is free. The shutdown then waits until
-// done is called.
+// register adds c to the registry. If a controller with the same name is stopping, register first
+// waits for it to stop. The caller must call done after c has stopped, because the shutdown waits
+// for that call.
 func (s *controllerSet) register(c *managedController) (done func(), err error) {
 	c.isInitial = !s.state.hasRun.Load()
 	if err := s.registry.add(s.state.stopping, c.registration, c); err != nil {
 		return nil, err
 	}
-	if done, err = s.state.addRunning(); err != nil { // the shutdown has begun in the meantime
+	// addRunning fails if the shutdown started in the meantime.
+	if done, err = s.state.addRunning(); err != nil {
 		s.registry.remove(c.registration)
 	}
 	return done, err
 }
 
-// addToExplain shows a controller on the debug endpoints. It also labels the Lease, so that kubectl
-// steadwatch finds this process for the objects of the controller.
+// addToExplain makes a controller visible on the debug endpoints until remove is called. It also
+// labels the leader election Lease with the controller's resource, so that kubectl steadwatch can
+// find the process that reconciles an object.
 func (s *controllerSet) addToExplain(c *managedController, primary Primary) (remove func()) {
 	explained := explain.Controller{Queue: c.queue, Informers: c.required, ShardLease: s.options.shardLease}
 	if primary != nil {
 		explained.Resource, explained.Cluster = primary.Resource(), primary.Scope().Factory()
 	}
-	if explained.Cluster == s.factory { // the plugin looks for the Lease in the cluster of the object
+	// Only label the Lease for resources of the Manager's own cluster, because kubectl steadwatch
+	// looks for the Lease in the cluster that contains the object.
+	if explained.Cluster == s.factory {
 		setResourceLabel(s.election, explained.Resource)
 	}
 	return s.debug.Add(explained)
@@ -99,7 +106,7 @@ func (s *controllerSet) initialControllersCanStart() bool {
 	return !slices.ContainsFunc(s.registry.list(), func(c *managedController) bool { return c.isInitial && !c.canStart() })
 }
 
-// readinessChecks returns a check for each controller that was added before Run.
+// readinessChecks returns one readiness check for each controller that was added before Run.
 func (s *controllerSet) readinessChecks() []canary.Check {
 	var all []canary.Check
 	for _, c := range s.registry.list() {
@@ -110,8 +117,9 @@ func (s *controllerSet) readinessChecks() []canary.Check {
 	return all
 }
 
-// waitForStoppingControllers waits for the controllers that use an informer of the named cluster and are
-// stopping. It gives up when the process aborts its reconciles.
+// waitForStoppingControllers waits for stopping controllers to finish. It only considers
+// controllers that use an informer of the given cluster. It returns early if the Manager cancels
+// all running reconciles, for example because the Lease is lost.
 func (s *controllerSet) waitForStoppingControllers(cluster string) {
 	isOfCluster := func(i *informer.Informer) bool { return i.Cluster() == cluster }
 	for _, c := range s.registry.list() {
@@ -122,8 +130,8 @@ func (s *controllerSet) waitForStoppingControllers(cluster string) {
 	}
 }
 
-// collect sends the metrics of all controllers. Only the leader counts objects that are paused or
-// not ready.
+// collect sends the metrics of all controllers to samples. If isLeader is true, it also counts the
+// objects that are paused or not ready.
 func (s *controllerSet) collect(samples chan<- prometheus.Metric, isLeader bool) {
 	for _, c := range s.registry.list() {
 		c.metrics.Collect(samples)

@@ -1,5 +1,8 @@
-// Package manager is the process around controllers: leader election with write fencing, the canary, shards, probes,
-// metrics, Events, the debug page and graceful shutdown. It is optional, and uses only what other packages export.
+// Package manager runs controllers in a process. It provides leader election, sharding, health
+// probes, metrics, Events, a debug page and graceful shutdown. It rejects writes while the process
+// is not the leader. It also runs a canary, which writes a Lease periodically to test that watches
+// still deliver events. The package is optional, and uses only the exported API of the other
+// packages.
 //
 //	options := manager.NewOptions("example", flag.CommandLine)
 //	flag.Parse()
@@ -8,39 +11,44 @@
 //	err = m.Add(ctx, "node", controller.Options{}, setUp) // see SetupFunc
 //	err = m.Run(ctx)
 //
-// Controllers, tasks and clusters can be added before and after Run, from any goroutine. docs/platforms.md shows how.
+// Controllers, background tasks and additional clusters can be added from any goroutine, before or
+// after Run is called. See docs/platforms.md for examples.
 //
-// Every replica runs the informers, so a standby takes over with warm caches. Only the leader calls event handlers,
-// reconciles and runs tasks. A standby's caches may be behind what the previous leader has done, so a new leader uses
-// each only after a consistent read has confirmed it. That has no timeout: keys that need such a cache wait, others run.
+// Every replica runs the informers, so that a standby (a replica that is not the leader) can take
+// over with warm caches. Only the leader calls event handlers, reconciles objects and runs tasks.
+//
+// The caches of a standby can lag behind the writes of the previous leader. A new leader therefore
+// confirms each cache before using it, which means that it checks with a consistent read that the
+// cache is up to date. This check has no timeout. Keys that need an unconfirmed cache wait, while
+// all other keys are reconciled.
 //
 // # Reading order
 //
 // A Manager only connects four parts: the state of the process, the controllers, the clusters and
-// the HTTP servers. Each part owns its state, and no part refers to the Manager. Each file uses
-// only the files above it. The first files hold the settings:
+// the HTTP servers. Each part owns its data, and no part refers to the Manager. Each file uses only
+// the files that are listed above it. The first files hold the settings:
 //
 //	options.go        declares the Options and their defaults
 //	flags.go          binds the Options to flags
 //	shard.go          derives the label selector and the Lease name of a shard
-//	queue.go          chooses the rate limiter, the workers and the shares of each controller
+//	queue.go          applies the default rate limiter, workers and shares to each controller
 //	validate.go       validates the Options
 //	config.go         loads the kubeconfig
 //
 // The parts are built from these files:
 //
-//	connection.go     closes the connection of a failed request for a Lease
+//	connection.go     closes the connection when a request for a Lease fails
 //	lease.go          creates the leader election (see internal/election) and the canary
-//	events.go         sends Events while Run runs
+//	events.go         sends Events while Run is running
 //	wait.go           waits for channels and conditions
-//	registry.go       gives each name to one controller or cluster at a time
+//	registry.go       keeps the names of controllers and clusters unique
 //
 // These files hold the parts:
 //
-//	state.go          processState tracks whether the process has started, leads or is stopping
+//	state.go          processState tracks whether the process is started, leading or stopping
 //	controller.go     holds the scope, the queue and the informers of one controller
 //	othershards.go    watches the objects that belong to other shards
-//	pause.go          finds the objects that an annotation has paused
+//	pause.go          detects the objects that are paused by an annotation
 //	workers.go        starts and cancels the reconciles of one controller
 //	controllerset.go  controllerSet adds, runs and removes the controllers
 //	cluster.go        holds the factory and the connections of one cluster
@@ -58,9 +66,11 @@
 //
 // # Limits
 //
-//   - The fence and the request metrics cover only clients built from Manager.Config or from the Factory of an added
-//     cluster, not calls to other systems.
-//   - Metrics keep the prefix steadwatch_, so that the alerts and the dashboard work for every controller.
-//   - The connection of Manager.Config is one that client-go shares within the process. It stays open for 90 seconds
-//     after its last request, also after Run.
+//   - The leader check for writes and the request metrics apply only to clients that are built from
+//     Manager.Config or from the Factory of an added cluster. They do not apply to calls to other
+//     systems.
+//   - The prefix steadwatch_ of the metrics cannot be changed, so that the same alerts and
+//     dashboard work for every controller.
+//   - Manager.Config uses a connection that client-go shares within the process. The connection
+//     stays open for 90 seconds after its last request, even after Run returns.
 package manager

@@ -19,7 +19,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// The defaults.
+// These are the default timings of the leader election.
 const (
 	leaseDuration = 15 * time.Second
 	renewDeadline = 10 * time.Second
@@ -72,7 +72,7 @@ func TestRunFailsWhenTheLeaseIsLost(t *testing.T) {
 type busyLeader struct {
 	*replica
 	started  atomic.Int32 // reconciles of the requeued key
-	canceled atomic.Int32 // of the two that wait
+	canceled atomic.Int32 // how many of the waiting task and reconcile were canceled
 }
 
 func startBusyLeader(t *testing.T, server *apiServer, args ...string) *busyLeader {
@@ -371,7 +371,7 @@ func TestShutdownTimeoutRejectsWritesAndKeepsTheLease(t *testing.T) {
 	})
 }
 
-// By these labels, kubectl steadwatch finds the leader for an object.
+// kubectl steadwatch uses the labels of the Lease to find the leader that reconciles an object.
 func TestLeaseHasTheLabelsThatThePluginReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()

@@ -12,8 +12,10 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// eventSender holds client-go's broadcaster while Run runs. That starts a goroutine and takes its logger when it is created, so
-// it cannot exist yet when recorders are handed out.
+// eventSender holds client-go's Event broadcaster while Manager.Run is running. Recorders refer to
+// the eventSender, because they can be created before the broadcaster exists. The broadcaster is
+// not created earlier, because creating it starts a goroutine and requires the logger that is
+// passed to Run.
 type eventSender struct {
 	current atomic.Pointer[broadcaster] // nil before and after Run
 }
@@ -23,10 +25,12 @@ type broadcaster struct {
 	logger klog.Logger
 }
 
-// start sends Events to the API server, and logs to the logger of ctx, until stop is called.
+// start starts sending Events to the API server, and continues until stop is called. It logs to the
+// logger of ctx.
 func (s *eventSender) start(ctx context.Context, config *rest.Config) (stop func()) {
 	b := &broadcaster{record.NewBroadcaster(record.WithContext(ctx)), klog.FromContext(ctx)}
-	client := coreclient.NewForConfigOrDie(config) // New has built a clientset from the same config
+	// This cannot panic, because New already built a clientset from the same config.
+	client := coreclient.NewForConfigOrDie(config)
 	b.StartRecordingToSink(&coreclient.EventSinkImpl{Interface: client.Events("")})
 	s.current.Store(b)
 	return func() {
@@ -35,7 +39,8 @@ func (s *eventSender) start(ctx context.Context, config *rest.Config) (stop func
 	}
 }
 
-// recorder passes each Event to the current broadcaster, if there is one.
+// recorder is a record.EventRecorder that passes each Event to the Manager's broadcaster. It drops
+// the Event if the Manager is not running.
 type recorder struct {
 	sender *eventSender
 	scheme *runtime.Scheme

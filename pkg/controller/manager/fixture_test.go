@@ -79,9 +79,9 @@ type replica struct {
 	*Manager
 	t *testing.T
 
-	cancel context.CancelFunc // of Run
+	cancel context.CancelFunc // cancels the context of Run
 	done   chan struct{}      // closed when Run has returned
-	err    error              // of Run
+	err    error              // the result of Run
 }
 
 // newReplica returns a replica without controllers. Its Leases are in the namespace system.
@@ -179,7 +179,7 @@ func (r *replica) writeWithContext(ctx context.Context, name string) error {
 	return err
 }
 
-// The endpoints of a Manager, as the addresses that get gives them.
+// These addresses select an endpoint of the Manager in calls to replica.get.
 const (
 	healthAddress  = "localhost:8081"
 	metricsAddress = "localhost:8080"

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// NewOptions returns the defaults, bound to flags. They handle signals, and serve the probes on :8081, the metrics on :8080 and
-// the debug endpoints on 127.0.0.1:8082.
+// NewOptions returns Options with default values, and registers command-line flags for them in
+// flags. The returned Options enable signal handling. By default, they serve the probes on :8081,
+// the metrics on :8080 and the debug endpoints on 127.0.0.1:8082.
 func NewOptions(name string, flags *flag.FlagSet) *Options {
 	o := &Options{Name: name, HandleSignals: true}
 	o.setDefaults()

@@ -10,10 +10,11 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// New returns a Manager. It sends no request and starts nothing, and fails only if the options or
-// the kubeconfig are invalid.
+// New returns a Manager with the given options. It sends no request and starts no goroutine. It
+// returns an error only if the options or the kubeconfig are invalid.
 func New(options *Options) (*Manager, error) {
-	o := new(*options) // a copy, which the parts share and do not modify
+	// All parts of the Manager share this copy of the options, and do not modify it.
+	o := new(*options)
 	o.setDefaults()
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -24,8 +25,9 @@ func New(options *Options) (*Manager, error) {
 	}
 	m := &Manager{options: o, state: newProcessState(), events: &eventSender{}}
 
-	// Each client gets the wrappers that config has when the client is created. The election comes
-	// before the fence, because a standby has to write the Lease.
+	// The order matters, because a client only gets the wrappers that were added to config before
+	// the client was created. The election's client is created before RejectNonLeaderWrites is
+	// added, because a standby must be able to write the Lease.
 	requests := metrics.NewRequests("")
 	config.Wrap(requests.Instrument)
 	if m.election, err = newElection(config, o); err != nil {

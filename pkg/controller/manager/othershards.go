@@ -9,10 +9,11 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// watchOtherShards returns informers that cache the name and the shard of each object that the
-// primary informer leaves out because the object has a shard label. These informers make objects
-// visible whose shard is not running. watchOtherShards returns nil unless shard is the default
-// shard and the primary informer is sharded.
+// watchOtherShards returns informers for the objects that have a shard label and therefore belong
+// to other shards. The informers cache only the identity and the shard label of each object. They
+// let the default shard (the process without --shard) report objects whose shard is not running.
+//
+// watchOtherShards returns nil if shard is not empty or if primary does not set Options.Sharded.
 func watchOtherShards(primary Primary, shard string) []*informer.Informer {
 	requested := primary.Options()
 	if shard != "" || !requested.Sharded {

@@ -11,7 +11,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// isPaused reports whether key names a primary object that is paused.
+// isPaused reports whether the object with the given key is paused by the
+// steadwatch.tejo.dev/paused annotation.
 func (c *managedController) isPaused(key cache.ObjectName) bool {
 	for _, i := range c.primary {
 		if i.Namespace() != corev1.NamespaceAll && i.Namespace() != key.Namespace {
@@ -19,17 +20,20 @@ func (c *managedController) isPaused(key cache.ObjectName) bool {
 		}
 		item, found, err := i.GetIndexer().GetByKey(key.String())
 		if undecodable, ok := errors.AsType[*informer.UndecodableError](err); ok {
-			// The error has the current metadata. item is only the last version that could be decoded.
+			// Read the annotation from the error, which contains the object's current metadata.
+			// item is only the last version that was decoded successfully.
 			return pause.IsPaused(undecodable)
 		}
-		// Any other error is left to the reconcile, which gets the same error from its lister.
+		// Ignore other errors. The reconcile gets the same error from its lister and handles it.
 		return found && pause.IsPaused(item.(metav1.Object))
 	}
 	return false
 }
 
-// pauseHandler enqueues a primary object when its pause begins or ends, because the controller's own event handlers may ignore
-// annotations. The beginning matters too: the reconcile that is then skipped ends the failures and the backoff of the key.
+// pauseHandler returns an event handler that enqueues an object when it is paused or unpaused. The
+// handler is needed because the controller's own event handlers might ignore annotation changes. A
+// newly paused object is enqueued too, because skipping its reconcile counts as a success and so
+// resets the key's failure count and backoff.
 func (c *managedController) pauseHandler() cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{UpdateFunc: func(before, after any) {
 		if o := after.(metav1.Object); pause.IsPaused(o) != pause.IsPaused(before.(metav1.Object)) {

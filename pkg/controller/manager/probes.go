@@ -29,11 +29,13 @@ func (c *checkList) list() []canary.Check {
 // probes holds the checks of /healthz and /readyz. The built-in checks are added in checks.go.
 type probes struct {
 	liveness, readiness checkList
-	// controllerChecks returns further readiness checks, which come and go with the controllers.
+	// controllerChecks returns additional readiness checks for the controllers that currently
+	// exist.
 	controllerChecks func() []canary.Check
 }
 
-// handler returns a handler of /healthz and /readyz, which runs the current checks on each request.
+// handler returns a handler that serves /healthz and /readyz. It runs the current checks on each
+// request.
 func (p *probes) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/healthz", func(w http.ResponseWriter, r *http.Request) {

@@ -8,8 +8,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
-// QueueOptions returns own, with the settings of o where own has none. Manager.Add applies it to each controller, so this chooses
-// the rate limiter of every controller that brings none: exponential backoff from RetryBaseDelay to RetryMaxDelay.
+// QueueOptions returns a copy of a controller's own options, with the unset fields filled in from
+// o. Manager.Add calls it for every controller. If own.RateLimiter is nil, the controller gets
+// exponential backoff from o.RetryBaseDelay up to o.RetryMaxDelay.
 func (o *Options) QueueOptions(own controller.Options) controller.Options {
 	own.Workers = cmp.Or(own.Workers, o.Workers)
 	own.ReconcileTimeout = cmp.Or(own.ReconcileTimeout, o.ReconcileTimeout)

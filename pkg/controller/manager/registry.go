@@ -9,11 +9,12 @@ import (
 
 var errStopped = errors.New("the manager has stopped")
 
-// registration tracks whether a controller or a cluster is running, stopping or stopped.
+// registration holds the name of a controller or a cluster that was added to a Manager. It also
+// tracks whether that controller or cluster is running, stopping or stopped.
 type registration struct {
 	name    string
-	ctx     context.Context // canceled when it is to stop
-	stopped chan struct{}   // closed when it has stopped, and its name is free again
+	ctx     context.Context // canceled to stop the controller or cluster
+	stopped chan struct{}   // closed after it has stopped and its name is free again
 }
 
 func newRegistration(ctx context.Context, name string) *registration {
@@ -22,8 +23,9 @@ func newRegistration(ctx context.Context, name string) *registration {
 
 func (reg *registration) isStopping() bool { return reg.ctx.Err() != nil }
 
-// registry has the controllers or the clusters of a Manager. It gives each name to one of them at a time, so that a replacement
-// never overlaps with its predecessor. It is safe for concurrent use.
+// registry holds the controllers or the clusters of a Manager by name. A name stays in use until
+// its controller or cluster has fully stopped, so that a replacement never runs at the same time as
+// its predecessor. A registry is safe for concurrent use.
 type registry[T any] struct {
 	mu      sync.Mutex
 	entries []registryEntry[T] // in the order in which they were added
@@ -34,8 +36,9 @@ type registryEntry[T any] struct {
 	value T
 }
 
-// add adds value under the name of reg. If the holder of that name is stopping, it waits for that. It fails if the holder is
-// running, if reg is itself stopping, or once shutdown is canceled.
+// add adds value to the registry under the name reg.name. If an entry with that name is stopping,
+// add waits until that entry is removed. It returns an error if an entry with that name is still
+// running, or if reg.ctx or shutdown is canceled.
 func (r *registry[T]) add(shutdown context.Context, reg *registration, value T) error {
 	for {
 		if shutdown.Err() != nil {
@@ -54,12 +57,14 @@ func (r *registry[T]) add(shutdown context.Context, reg *registration, value T) 
 		select {
 		case <-holder.stopped:
 		case <-reg.ctx.Done():
-		case <-shutdown.Done(): // the holder may be waiting for the caller
+		case <-shutdown.Done():
+			// Stop waiting, because the holder of the name might itself be waiting for the caller.
 		}
 	}
 }
 
-// addIfFree returns who holds the name of reg afterwards.
+// addIfFree adds value and returns reg if the name reg.name is not in use. Otherwise it adds
+// nothing, and returns the registration that already uses the name.
 func (r *registry[T]) addIfFree(reg *registration, value T) *registration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -72,7 +77,7 @@ func (r *registry[T]) addIfFree(reg *registration, value T) *registration {
 	return reg
 }
 
-// remove frees the name of reg, and marks reg as stopped.
+// remove removes the entry for reg, so that its name can be used again. It also closes reg.stopped.
 func (r *registry[T]) remove(reg *registration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,21 +12,26 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/election"
 )
 
-// electionHeadStart is how long the informers wait for the first attempt to acquire the Lease. If that succeeds, their
-// first lists begin after the election, and need no confirmation.
+// electionHeadStart is how long Run waits to become the leader before it starts the informers. If
+// the process is elected within this time, the informers list after the election. Their caches then
+// already contain all writes of the previous leader, and Run does not need to check that they are
+// up to date.
 const electionHeadStart = 250 * time.Millisecond
 
 var errShutdownTimeout = errors.New("reconciles or tasks are still running after --shutdown-timeout")
 
-// Run starts the informers and the endpoints, waits for the Lease, and runs the controllers and tasks. They log to the logger
-// of ctx. It can be called once.
+// Run starts the informers and the HTTP servers, waits until this process is the leader, and then
+// runs the controllers and tasks. They all log to the logger of ctx. Run can be called only once.
 //
-// When ctx is canceled, or on a signal if Options.HandleSignals is set, it cancels the tasks and starts no further reconcile.
-// Running ones may finish, but are canceled shortly before Options.ShutdownTimeout. Once all have returned, Run releases the
-// Lease and returns nil. Nothing that it has started outlives it.
+// The shutdown starts when ctx is canceled, or on a signal if Options.HandleSignals is set. Run
+// then cancels the tasks and stops starting reconciles. Running reconciles get time to finish, but
+// are canceled shortly before Options.ShutdownTimeout expires. When all reconciles and tasks have
+// returned, Run releases the Lease and returns nil. Everything that Run started is stopped by then.
 //
-// It returns all errors if an address is taken, a server or a task fails, the Lease is lost or the shutdown times out. In the
-// last two cases reconciles may still be running, although they are canceled and their writes fenced, so exit the process.
+// Run returns an error if an address is already in use, a server or a task fails, the Lease is
+// lost, or the shutdown times out. Multiple errors are joined. After a lost Lease or a shutdown
+// timeout, the caller should exit the process. Reconciles might still be running, although their
+// contexts are canceled and their writes are rejected.
 func (m *Manager) Run(ctx context.Context) error {
 	logger := klog.FromContext(ctx)
 	if err := m.state.beginRun(logger); err != nil {
@@ -42,7 +47,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	stopWatchingContext := context.AfterFunc(ctx, m.state.beginShutdown)
 	defer stopWatchingContext()
 
-	// What is started here outlives the last reconcile, and stops in reverse order.
+	// The following components must keep running until the last reconcile returns, so they do not
+	// stop with ctx. They are stopped explicitly below.
 	background := context.WithoutCancel(ctx)
 	stopServers := m.servers.start()
 	stopEvents := m.events.start(background, m.Config)
@@ -60,7 +66,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	return m.state.joinFailures(err)
 }
 
-// isElectedWithin returns true as soon as this process is elected, or false after the timeout or when the shutdown begins.
+// isElectedWithin waits until this process becomes the leader, and then returns true. It returns
+// false if the timeout expires or the shutdown starts first.
 func (m *Manager) isElectedWithin(timeout time.Duration) bool {
 	select {
 	case <-m.election.Elected():
@@ -72,13 +79,18 @@ func (m *Manager) isElectedWithin(timeout time.Duration) bool {
 	}
 }
 
-// lead waits for the Lease, lets the controllers and tasks run until the shutdown begins, and waits for them. If the Lease is
-// lost, it cancels them and returns at once.
+// lead waits until this process is the leader, and then lets the controllers and tasks run. When
+// the shutdown starts, lead waits for them to return. If the Lease is lost, lead cancels them and
+// returns an error immediately.
+//
+// electedAtOnce is true if the process became the leader before the informers started. Otherwise
+// the caches might be stale, so they are checked against the API server before they are used.
 func (m *Manager) lead(electedAtOnce bool) error {
 	defer m.state.abort()
 	select {
 	case <-m.state.stopping.Done():
-		m.state.waitForRunning() // they have not started, and return at once
+		// The controllers and tasks are still waiting to start, so they return immediately.
+		m.state.waitForRunning()
 		return nil
 	case <-m.election.Elected():
 	}
@@ -101,7 +113,9 @@ func (m *Manager) lead(electedAtOnce bool) error {
 	}
 }
 
-// drain waits for the controllers and tasks during the shutdown, while the Lease is still renewed.
+// drain waits for the controllers and tasks to return during the shutdown. The Lease is still
+// renewed in the meantime. drain returns an error if the Lease is lost or Options.ShutdownTimeout
+// expires first.
 func (m *Manager) drain() error {
 	ended := make(chan struct{})
 	go func() {
@@ -114,7 +128,9 @@ func (m *Manager) drain() error {
 	case <-m.election.Lost():
 		return election.ErrLeaseLost
 	case <-time.After(m.options.ShutdownTimeout):
-		m.election.Abandon() // the next leader has to wait for the expiry, by when this process has exited
+		// Do not release the Lease, because reconciles are still running. The next leader must wait
+		// until the Lease expires, which gives this process time to exit.
+		m.election.Abandon()
 		return errShutdownTimeout
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// serverSet holds what the HTTP servers of a Manager serve: the probes, the metrics and the debug
-// endpoints.
+// serverSet runs the HTTP servers of a Manager, which serve the health probes, the metrics and the
+// debug endpoints.
 type serverSet struct {
 	options *Options
-	fail    func(error) // called if an address is taken or a server stops serving
+	fail    func(error) // called if a server cannot listen or fails later
 
 	probes  probes
 	metrics prometheus.Gatherer
@@ -28,8 +28,8 @@ func (s *serverSet) metricsHandler() http.Handler {
 	return promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{})
 }
 
-// start starts a server for each address that is set in the options. stop closes the servers and
-// waits for them.
+// start starts an HTTP server for each address that is set in the options. The returned function
+// closes the servers and waits for them to exit.
 func (s *serverSet) start() (stop func()) {
 	metrics := http.NewServeMux()
 	metrics.Handle("/metrics", s.metricsHandler())

@@ -10,27 +10,35 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// cancelGracePeriod is the last part of Options.ShutdownTimeout, in which canceled reconciles have
-// to return.
+// cancelGracePeriod is how long reconciles have to return after they are canceled during the
+// shutdown. They are canceled this long before Options.ShutdownTimeout expires, but not before half
+// of the timeout has passed.
 const cancelGracePeriod = 5 * time.Second
 
-// processState records how far the process has come: started, leading, stopping or aborted. Run advances
-// the state in that order, and the other parts wait for it. A standby skips leading. processState also
-// counts the controllers and tasks that the shutdown has to wait for, and collects the errors that
-// have caused the shutdown. Its methods are safe for concurrent use.
+// processState tracks the progress of Manager.Run, so that controllers and tasks can wait for the
+// right moment to start or stop. Run goes through these states in order:
+//
+//  1. started: the informers are running.
+//  2. leading: this process is the leader. A process that is never elected skips this state.
+//  3. stopping: the shutdown is in progress, and no new reconciles start.
+//  4. aborted: the remaining reconciles are canceled.
+//
+// processState also counts the controllers and tasks that the shutdown must wait for, and collects
+// the errors that caused the shutdown. Its methods are safe for concurrent use.
 type processState struct {
 	hasRun atomic.Bool
-	logger klog.Logger // set by beginRun, so it can be read once an informer has started
+	// logger is set by beginRun. It is safe to read once any informer has started.
+	logger klog.Logger
 
-	started  chan struct{}   // closed when the informers run
-	leading  chan struct{}   // closed when this process is the leader
-	stopping context.Context // canceled to cancel the tasks and to start no further reconcile
-	aborted  context.Context // canceled to cancel the running reconciles
+	started  chan struct{}   // closed when the informers are started
+	leading  chan struct{}   // closed when this process becomes the leader
+	stopping context.Context // canceled to stop the tasks and prevent new reconciles
+	aborted  context.Context // canceled to interrupt the running reconciles
 
 	cancelStopping, cancelAborted context.CancelFunc
 
-	// mu is held while stopping is canceled and while running is incremented. So a controller or a
-	// task is either counted before the shutdown begins, or is not started at all.
+	// mu is held while stopping is canceled and while running is incremented. This guarantees that
+	// a controller or a task is either counted before the shutdown starts, or never runs.
 	mu       sync.Mutex
 	running  sync.WaitGroup // counts the controllers and tasks
 	failures []error        // guarded by mu
@@ -43,7 +51,8 @@ func newProcessState() *processState {
 	return s
 }
 
-// beginRun records that Run was called, and stores its logger. It fails if Run was called before.
+// beginRun records that Manager.Run was called, and stores the logger. It returns an error if Run
+// was already called.
 func (s *processState) beginRun(logger klog.Logger) error {
 	if s.hasRun.Swap(true) {
 		return errors.New("a manager runs only once: create another")
@@ -52,20 +61,23 @@ func (s *processState) beginRun(logger klog.Logger) error {
 	return nil
 }
 
-// markStarted lets the controllers wait for their caches. It must be called only once.
+// markStarted signals that the informers are running, so that the controllers can start to wait for
+// their caches to sync. It must be called only once.
 func (s *processState) markStarted() { close(s.started) }
 
-// markLeading lets the controllers and tasks start. It must be called only once.
+// markLeading signals that this process is the leader, so that the controllers and tasks can start.
+// It must be called only once.
 func (s *processState) markLeading() { close(s.leading) }
 
-// beginShutdown cancels the tasks, and keeps the controllers from starting further reconciles.
+// beginShutdown starts the shutdown. It cancels the tasks, and prevents the controllers from
+// starting new reconciles.
 func (s *processState) beginShutdown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cancelStopping()
 }
 
-// fail begins the shutdown, and records err for Run to return.
+// fail starts the shutdown and records err, so that Manager.Run returns it.
 func (s *processState) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,20 +85,22 @@ func (s *processState) fail(err error) {
 	s.cancelStopping()
 }
 
-// abort begins the shutdown if necessary, and then cancels the reconciles that are still running.
+// abort cancels the reconciles that are still running. It first starts the shutdown, if that has
+// not happened yet.
 func (s *processState) abort() {
 	s.beginShutdown()
 	s.cancelAborted()
 }
 
-// joinFailures returns the errors that were passed to fail, followed by err.
+// joinFailures joins the errors that the fail method recorded, followed by err, into one error.
 func (s *processState) joinFailures(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return errors.Join(append(s.failures, err)...)
 }
 
-// addRunning makes the shutdown wait until done is called. It fails if the shutdown has begun.
+// addRunning registers a running controller, so that the shutdown waits until the controller calls
+// done. It returns errStopped if the shutdown has already started.
 func (s *processState) addRunning() (done func(), _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,9 +111,9 @@ func (s *processState) addRunning() (done func(), _ error) {
 	return s.running.Done, nil
 }
 
-// runAsLeader calls task in the background once this process is the leader. The context of the task
-// is canceled when the shutdown begins, and the shutdown waits for the task. If the task returns an
-// error before the shutdown, the process fails with that error.
+// runAsLeader calls task in a new goroutine once this process is the leader. When the shutdown
+// starts, the context of the task is canceled, and the shutdown waits for the task to return. If
+// the task returns an error before then, the Manager shuts down and Run returns that error.
 func (s *processState) runAsLeader(task func(context.Context) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,6 +131,6 @@ func (s *processState) runAsLeader(task func(context.Context) error) {
 	})
 }
 
-// waitForRunning waits until all controllers and tasks have returned. It must not be called before
-// the shutdown has begun.
+// waitForRunning waits until all controllers and tasks have returned. Call it only after the
+// shutdown has started.
 func (s *processState) waitForRunning() { s.running.Wait() }

@@ -11,12 +11,13 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/election"
 )
 
-// minWatchIdleTimeout is the lowest WatchIdleTimeout. It leaves time for the API server to end a
-// watch first, which the API server does after a whole number of seconds.
+// minWatchIdleTimeout is the lowest allowed value of Options.WatchIdleTimeout. The API server must
+// have time to close a watch before the idle timeout expires, and its watch timeouts are whole
+// seconds.
 const minWatchIdleTimeout = 3 * time.Second
 
-// Validate returns an error that names an invalid flag. New calls Validate after it has replaced
-// zero values by the defaults.
+// Validate returns an error if an option is invalid. The error names the corresponding flag.
+// Validate does not apply defaults, so New sets the defaults before it calls Validate.
 func (o *Options) Validate() error {
 	for _, namespace := range o.Namespaces {
 		if !isDNSLabel(namespace) {
@@ -28,11 +29,13 @@ func (o *Options) Validate() error {
 		return fmt.Errorf("manager name %q: want at most 63 lower-case letters, digits and '-'", o.Name)
 	case o.isNamedShard() && !isDNSLabel(o.Shard):
 		return fmt.Errorf("--shard=%s: want at most 63 lower-case letters, digits and '-'", o.Shard)
-	case strings.HasSuffix(o.Shard, "-canary"): // its Lease would be the canary of another shard
+	case strings.HasSuffix(o.Shard, "-canary"):
+		// The Lease of shard "a-canary" would have the same name as the canary Lease of shard "a".
 		return fmt.Errorf("--shard=%s: want a name that does not end in -canary", o.Shard)
 	case o.WatchIdleTimeout != 0 && o.WatchIdleTimeout < minWatchIdleTimeout:
 		return fmt.Errorf("--watch-idle-timeout=%s: want at least %s, or 0 for the default", o.WatchIdleTimeout, minWatchIdleTimeout)
-	case o.LeaseDuration < election.MinLeaseDuration || o.LeaseDuration%time.Second != 0: // a Lease has no fractions
+	case o.LeaseDuration < election.MinLeaseDuration || o.LeaseDuration%time.Second != 0:
+		// A Lease stores its duration in whole seconds.
 		return fmt.Errorf("--leader-elect-lease-duration=%s: want whole seconds, and at least %s",
 			o.LeaseDuration, election.MinLeaseDuration)
 	case o.ShutdownTimeout <= 0:

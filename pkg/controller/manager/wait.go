@@ -7,7 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// waitFor returns true once a channel is closed, or false if ctx is canceled first.
+// waitFor waits until the given channel is closed, and then returns true. It returns false if ctx
+// is canceled first.
 func waitFor(ctx context.Context, closed <-chan struct{}) bool {
 	select {
 	case <-closed:
@@ -17,15 +18,19 @@ func waitFor(ctx context.Context, closed <-chan struct{}) bool {
 	}
 }
 
-// poll returns true as soon as condition does, or false if ctx is canceled first.
+// poll calls condition every 20 milliseconds until it returns true, and then returns true. It
+// returns false if ctx is canceled first.
 func poll(ctx context.Context, condition func() bool) bool {
 	err := wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, func(context.Context) (bool, error) {
 		return condition(), nil
 	})
-	return err == nil && ctx.Err() == nil // the first call of condition precedes any look at ctx
+	// Check ctx again, because PollUntilContextCancel calls condition once even if ctx is already
+	// canceled.
+	return err == nil && ctx.Err() == nil
 }
 
-// withCancelAfter returns a child of parent that is also canceled once other is.
+// withCancelAfter returns a context derived from parent that is also canceled when the other
+// context is canceled.
 func withCancelAfter(parent, other context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	stopWatching := context.AfterFunc(other, cancel)

@@ -12,21 +12,22 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// runner runs the workers of controllers. It decides when their reconciles start, and when the
-// reconciles are canceled.
+// runner runs the workers of a controller. It decides when reconciles can start and when they are
+// canceled.
 type runner struct {
 	state           *processState
 	election        *election.Election
 	shutdownTimeout time.Duration
 }
 
-// run waits until the controller can start, starts reconciles until the controller or the process
-// is stopping, and then waits for the running reconciles.
+// run runs the workers of c until the controller or the process stops, and then waits for the
+// running reconciles to return. The workers start only after the caches have synced and this
+// process has become the leader.
 func (r runner) run(c *managedController) {
 	ctx, cancel := withCancelAfter(c.ctx, r.state.stopping)
 	defer cancel()
 
-	// A standby gets this far, which makes it ready.
+	// Wait for the caches before waiting for the election, so that a standby also becomes ready.
 	if !waitFor(ctx, r.state.started) || !poll(ctx, func() bool { return c.syncError() == nil }) {
 		return
 	}
@@ -41,8 +42,9 @@ func (r runner) run(c *managedController) {
 	}
 }
 
-// runWorkers starts reconciles until ctx is canceled, and waits for them. They are canceled only if the Lease is lost, or if they
-// are still running shortly before the shutdown timeout.
+// runWorkers processes the controller's queue until ctx is canceled, and then waits for the running
+// reconciles. Canceling ctx does not immediately cancel these reconciles. They are canceled only if
+// the Lease is lost, or if they are still running shortly before the shutdown timeout.
 func (r runner) runWorkers(ctx context.Context, c *managedController) error {
 	aborted, abort := context.WithCancel(r.state.aborted)
 	defer abort()
@@ -62,10 +64,13 @@ func (r runner) runWorkers(ctx context.Context, c *managedController) error {
 	})
 }
 
-// reconcile calls the controller's own function, if this process is the leader, the caches for the key can be used, and the
-// object is not paused.
+// reconcile calls the controller's reconcile function for key. It skips the call if this process is
+// not the leader, if the caches for the key's namespace are not ready, or if the object is paused.
+// If the caches are not ready, the key is requeued after a second.
 func (r runner) reconcile(ctx context.Context, c *managedController, key cache.ObjectName) (controller.Result, error) {
-	if !r.election.IsLeader() { // after the process was suspended, a worker may wake up before Run does
+	// When a suspended process resumes, a worker can wake up before Run notices that the Lease is
+	// lost.
+	if !r.election.IsLeader() {
 		return controller.Result{}, election.ErrLeaseLost
 	}
 	if err := informer.SyncError(key.Namespace, c.required...); err != nil {
