@@ -22,20 +22,20 @@ import (
 // Pods are not watched, because a cache of them would be larger than all others together. They are listed for the
 // WebApps that keep waiting for them.
 const (
-	// podListGap is the least time between two lists, for all WebApps together.
-	podListGap = 200 * time.Millisecond
+	// minListInterval is the least time between two lists, for all WebApps together.
+	minListInterval = 200 * time.Millisecond
 	// firstCheckDelay lets an ordinary rollout finish without a list.
 	firstCheckDelay = 20 * time.Second
 	// minCheckInterval is the least time between two lists for one WebApp.
 	minCheckInterval = 15 * time.Second
-	// podStartTime is how long a pod that reports no failure may take before the status names it.
-	podStartTime = 15 * time.Second
+	// slowPodThreshold is how long a pod that reports no failure may take before the status names it.
+	slowPodThreshold = 15 * time.Second
 	// podListTimeout bounds how long a list holds a worker.
 	podListTimeout = 10 * time.Second
 )
 
-// beforeCommand introduces the command with which a message about a pod ends.
-const beforeCommand = ". For more: "
+// commandPrefix introduces the command with which a message about a pod ends.
+const commandPrefix = ". For more: "
 
 // checkPods returns why the pods of app are not ready, or "", and when to check again. d is the Deployment, or nil. It lists
 // the pods only if that is due and the rate limit allows it, and otherwise returns the cause that it has found last.
@@ -47,7 +47,7 @@ func (c *Controller) checkPods(ctx context.Context, app *v1alpha1.WebApp, d *app
 	}
 	check, found := c.podChecks.get(key)
 	if !found {
-		check = c.podChecks.first(reportedCause(app))
+		check = c.podChecks.newCheck(reportedCause(app))
 	}
 	if isDue := !time.Now().Before(check.due); isDue && c.podChecks.limiter.Allow() {
 		check = podCheck{cause: c.findCause(ctx, app, check.cause), due: c.podChecks.nextDue()}
@@ -77,8 +77,8 @@ func (c *Controller) findCause(ctx context.Context, app *v1alpha1.WebApp, previo
 		}
 	}
 	for _, p := range problems {
-		if p.Failing || time.Since(p.Since) >= podStartTime {
-			return status.Sanitize(strings.TrimSuffix(p.String(), ".") + beforeCommand + p.Command)
+		if p.Failing || time.Since(p.Since) >= slowPodThreshold {
+			return status.Sanitize(strings.TrimSuffix(p.String(), ".") + commandPrefix + p.Command)
 		}
 	}
 	return ""
@@ -87,7 +87,7 @@ func (c *Controller) findCause(ctx context.Context, app *v1alpha1.WebApp, previo
 // reportedCause returns the result of findCause that is in the status of app, or "".
 func reportedCause(app *v1alpha1.WebApp) string {
 	ready := meta.FindStatusCondition(app.Status.Conditions, "Ready")
-	if ready == nil || ready.ObservedGeneration != app.Generation || !strings.Contains(ready.Message, beforeCommand+"kubectl ") {
+	if ready == nil || ready.ObservedGeneration != app.Generation || !strings.Contains(ready.Message, commandPrefix+"kubectl ") {
 		return ""
 	}
 	return ready.Message
@@ -106,7 +106,7 @@ func (c podCheck) requeueDelay() time.Duration {
 	if overdue < 0 {
 		return -overdue
 	}
-	return wait.Jitter(podListGap+overdue/8, 1)
+	return wait.Jitter(minListInterval+overdue/8, 1)
 }
 
 // podChecks has a podCheck for each WebApp that waits for pods. It is safe for concurrent use.
@@ -118,12 +118,12 @@ type podChecks struct {
 }
 
 func newPodChecks() *podChecks {
-	return &podChecks{limiter: rate.NewLimiter(rate.Every(podListGap), 1), checks: map[cache.ObjectName]podCheck{}}
+	return &podChecks{limiter: rate.NewLimiter(rate.Every(minListInterval), 1), checks: map[cache.ObjectName]podCheck{}}
 }
 
-// first returns the podCheck of a WebApp that has none. If its status has a cause already, as after a restart, it is
+// newCheck returns the podCheck of a WebApp that has none. If its status has a cause already, as after a restart, it is
 // scheduled like a repeat, so that WebApps without a known cause go first.
-func (p *podChecks) first(cause string) podCheck {
+func (p *podChecks) newCheck(cause string) podCheck {
 	if cause != "" {
 		return podCheck{due: p.nextDue(), cause: cause}
 	}
@@ -135,7 +135,7 @@ func (p *podChecks) first(cause string) podCheck {
 func (p *podChecks) nextDue() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return time.Now().Add(wait.Jitter(max(minCheckInterval, 2*podListGap*time.Duration(len(p.checks))), 1))
+	return time.Now().Add(wait.Jitter(max(minCheckInterval, 2*minListInterval*time.Duration(len(p.checks))), 1))
 }
 
 func (p *podChecks) get(key cache.ObjectName) (podCheck, bool) {
