@@ -49,7 +49,7 @@ func listenerProblem(route *v1alpha1.ApplicationRoute, gateway *gatewayv1.Gatewa
 	for _, hostname := range route.Spec.Hostnames {
 		var problems []status.State // one for each listener, which is zero if that works
 		for _, l := range gateway.Spec.Listeners {
-			if mayAttach(l, hostname, route.Namespace == gateway.Namespace) {
+			if canAttach(l, hostname, route.Namespace == gateway.Namespace) {
 				problems = append(problems, namedListenerProblem(gateway, l.Name))
 			}
 		}
@@ -69,9 +69,9 @@ func namedListenerProblem(gateway *gatewayv1.Gateway, name gatewayv1.SectionName
 	return status.State{}
 }
 
-// mayAttach reports whether a listener may serve a hostname of an HTTPRoute. A selector of namespaces is assumed to match,
+// canAttach reports whether a listener may serve a hostname of an HTTPRoute. A selector of namespaces is assumed to match,
 // because Namespaces are not cached.
-func mayAttach(l gatewayv1.Listener, hostname string, sameNamespace bool) bool {
+func canAttach(l gatewayv1.Listener, hostname string, sameNamespace bool) bool {
 	from := gatewayv1.NamespacesFromSame
 	if l.AllowedRoutes != nil && l.AllowedRoutes.Namespaces != nil {
 		from = ptr.Deref(l.AllowedRoutes.Namespaces.From, from)
@@ -80,12 +80,12 @@ func mayAttach(l gatewayv1.Listener, hostname string, sameNamespace bool) bool {
 
 	speaksHTTP := l.Protocol == gatewayv1.HTTPProtocolType || l.Protocol == gatewayv1.HTTPSProtocolType
 	admitsNamespace := sameNamespace || from != gatewayv1.NamespacesFromSame
-	admitsHostname := listenerHostname == "" || covers(listenerHostname, hostname) || covers(hostname, listenerHostname)
+	admitsHostname := listenerHostname == "" || matchesHostname(listenerHostname, hostname) || matchesHostname(hostname, listenerHostname)
 	return speaksHTTP && admitsNamespace && admitsHostname
 }
 
-// covers reports whether a hostname, which may begin with a wildcard, includes another.
-func covers(pattern, hostname string) bool {
+// matchesHostname reports whether a hostname, which may begin with a wildcard, includes another.
+func matchesHostname(pattern, hostname string) bool {
 	suffix, isWildcard := strings.CutPrefix(pattern, "*")
 	return pattern == hostname || isWildcard && strings.HasSuffix(hostname, suffix)
 }

@@ -16,8 +16,8 @@ func trimMetadata(o informer.Object) {
 	*m = informer.Identity(m)
 }
 
-// trimMetadataOf is trimMetadata for a core kind that is cached in a Go type of another name. Triggers then name the kind.
-func trimMetadataOf(kind string) func(informer.Object) {
+// trimMetadataAndSetKind is trimMetadata for a core kind that is cached in a Go type of another name. Triggers then name the kind.
+func trimMetadataAndSetKind(kind string) func(informer.Object) {
 	return func(o informer.Object) {
 		trimMetadata(o)
 		o.GetObjectKind().SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kind))
