@@ -10,7 +10,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/fake"
 )
 
-// BenchmarkConvergedReconcile measures what every WebApp costs after a restart.
+// BenchmarkConvergedReconcile measures the reconcile of a WebApp that is already up to date. After
+// a restart, the controller does this for every WebApp.
 func BenchmarkConvergedReconcile(b *testing.B) {
 	app := newApp(`{image: web, replicas: 2}`)
 	kube, client := kubefake.NewClientset(), fake.NewSimpleClientset(app)

@@ -16,14 +16,15 @@ import (
 
 const reasonConfigMapMissing = "ConfigMapMissing"
 
-// dependencies is what the cache says about the ConfigMaps that a WebApp refers to.
+// dependencies holds the result of looking up the ConfigMaps that a WebApp refers to.
 type dependencies struct {
 	configHash string   // the value of configHashAnnotation
 	missing    []string // a message for each required ConfigMap that does not exist
-	err        error    // set if the cache cannot tell whether one exists
+	err        error    // set if a lookup failed with an error other than NotFound
 }
 
-// lookUpDependencies reads only the cache. It goes on after a ConfigMap that is missing, so that the status names all of them.
+// lookUpDependencies looks up the ConfigMaps that app refers to, using only the cache. It does not
+// stop at the first missing ConfigMap, so that the status can list all of them.
 func (c *Controller) lookUpDependencies(app *v1alpha1.WebApp) dependencies {
 	var hashes, missing []string
 	isRequired := configMapRefs(app)
@@ -41,7 +42,8 @@ func (c *Controller) lookUpDependencies(app *v1alpha1.WebApp) dependencies {
 	return dependencies{configHash: strings.Join(hashes, ","), missing: missing}
 }
 
-// state returns the State for the condition DependenciesReady, which is zero if all required ConfigMaps exist.
+// state returns the State to report in the DependenciesReady condition. It returns the zero State
+// if all required ConfigMaps exist.
 func (d dependencies) state() status.State {
 	if d.err != nil {
 		return status.FromError(d.err)
@@ -49,7 +51,8 @@ func (d dependencies) state() status.State {
 	return status.DependenciesNotFound(reasonConfigMapMissing, d.missing...)
 }
 
-// configMapRefs returns the names of all ConfigMaps that app refers to, and for each whether it is required.
+// configMapRefs returns a map whose keys are the names of all ConfigMaps that app refers to. The
+// value is true if the ConfigMap is required, and false if it is optional.
 func configMapRefs(app *v1alpha1.WebApp) map[string]bool {
 	required := map[string]bool{}
 	add := func(name string, optional *bool) {

@@ -17,12 +17,15 @@ import (
 )
 
 const (
-	// webAppLabel holds the name of the WebApp on its children and pods.
+	// webAppLabel is set on the Deployment, the Service and the pods of a WebApp. Its value is the
+	// name of the WebApp.
 	webAppLabel = "platform.tejo.dev/webapp"
-	// configHashAnnotation, on the pod template, lists name/hash of each ConfigMap, so that a change rolls the pods.
+	// configHashAnnotation is set on the pod template. It lists the name and the content hash of
+	// each ConfigMap that the WebApp refers to, so that changing a ConfigMap triggers a rollout.
 	configHashAnnotation = "platform.tejo.dev/config-hash"
-	// preStopSeconds is how long a terminating pod goes on serving by default. kube-proxy and load balancers learn of the
-	// termination at the same time as the kubelet, and send requests until they have removed the endpoint.
+	// preStopSeconds is how long the default preStop hook sleeps, so that a terminating pod
+	// continues to serve. kube-proxy and load balancers learn of the termination at the same time
+	// as the kubelet. They keep sending requests until they have removed the endpoint.
 	preStopSeconds = 5
 )
 
@@ -32,7 +35,8 @@ func commonLabels(name string) labels.Set {
 	return labels.Set{webAppLabel: name, "app.kubernetes.io/name": name, "app.kubernetes.io/managed-by": "steadwatch"}
 }
 
-// desiredDeployment returns the fields of the Deployment that a WebApp manages.
+// desiredDeployment returns the apply configuration for the Deployment of app. configHash is stored
+// in an annotation of the pod template, unless it is empty.
 func desiredDeployment(app *v1alpha1.WebApp, configHash string) (*appsv1ac.DeploymentApplyConfiguration, error) {
 	pod, err := desiredPod(app.Spec)
 	if err != nil {
@@ -56,7 +60,9 @@ func desiredDeployment(app *v1alpha1.WebApp, configHash string) (*appsv1ac.Deplo
 	return appsv1ac.Deployment(app.Name, app.Namespace).WithLabels(commonLabels(app.Name)).WithSpec(spec), nil
 }
 
-// desiredPod returns the pod of the template, with the shorthands, the default readiness probe and the default preStop hooks.
+// desiredPod returns the pod spec for the Deployment of a WebApp. It starts from spec.template, and
+// adds spec.image, spec.port, spec.configRef, the default readiness probe and the default preStop
+// hooks.
 func desiredPod(spec v1alpha1.WebAppSpec) (*corev1ac.PodSpecApplyConfiguration, error) {
 	pod := corev1ac.PodSpec()
 	if spec.Template != nil {
@@ -77,8 +83,9 @@ func desiredPod(spec v1alpha1.WebAppSpec) (*corev1ac.PodSpecApplyConfiguration, 
 	return pod, nil
 }
 
-// addPreStopHooks gives each container that the Service targets a sleep as its preStop hook, unless it has a hook already. The
-// sleep counts against the grace period, so a pod gets none if that would leave it no time to stop.
+// addPreStopHooks adds a preStop hook that sleeps for preStopSeconds to each container that the
+// given Service ports target. Existing preStop hooks are kept. No hooks are added if the sleep
+// would use up the pod's whole termination grace period.
 func addPreStopHooks(pod *corev1ac.PodSpecApplyConfiguration, ports []v1alpha1.ServicePort) {
 	if ptr.Deref(pod.TerminationGracePeriodSeconds, corev1.DefaultTerminationGracePeriodSeconds) <= preStopSeconds {
 		return
@@ -94,13 +101,16 @@ func addPreStopHooks(pod *corev1ac.PodSpecApplyConfiguration, ports []v1alpha1.S
 	}
 }
 
-// setServerDefaults sets fields that the API server would fill in. A later apply can remove only what an earlier one has set.
+// setServerDefaults explicitly sets some fields that the API server would otherwise default. This
+// makes the controller their field manager, so that a later server-side apply can remove them.
 func setServerDefaults(pod *corev1ac.PodSpecApplyConfiguration) {
-	// Each of these two is filled in from the other, so the one that stays would bring back the one that is removed.
+	// The API server defaults serviceAccountName and the deprecated serviceAccount from each other.
+	// If an apply removed only one field, the API server would restore it from the other.
 	pod.ServiceAccountName = cmp.Or(pod.ServiceAccountName, pod.DeprecatedServiceAccount)
 	pod.DeprecatedServiceAccount = pod.ServiceAccountName
 
-	// A volume without a source gets an emptyDir, which would stay when the volume gets another source.
+	// The API server defaults a volume without a source to an emptyDir. That emptyDir would remain
+	// when the user later gives the volume another source.
 	for i, volume := range pod.Volumes {
 		if volume.VolumeSourceApplyConfiguration == (corev1ac.VolumeSourceApplyConfiguration{}) {
 			pod.Volumes[i].WithEmptyDir(corev1ac.EmptyDirVolumeSource())
@@ -108,7 +118,8 @@ func setServerDefaults(pod *corev1ac.PodSpecApplyConfiguration) {
 	}
 }
 
-// addShorthands adds spec.image, spec.port and spec.configRef to a container.
+// addShorthands sets the image, the port and the envFrom entry of container from spec.image,
+// spec.port and spec.configRef.
 func addShorthands(container *corev1ac.ContainerApplyConfiguration, spec v1alpha1.WebAppSpec) {
 	if spec.Image != "" {
 		container.WithImage(spec.Image)
@@ -123,7 +134,7 @@ func addShorthands(container *corev1ac.ContainerApplyConfiguration, spec v1alpha
 	}
 }
 
-// image returns the image of the first container.
+// image returns the image of the first container, from spec.image or else from the template.
 func image(spec v1alpha1.WebAppSpec) string {
 	if spec.Image == "" && spec.Template != nil && len(spec.Template.Spec.Containers) > 0 {
 		return spec.Template.Spec.Containers[0].Image
@@ -131,7 +142,8 @@ func image(spec v1alpha1.WebAppSpec) string {
 	return spec.Image
 }
 
-// runningContainers returns the containers of the template that run for as long as the pod does, which includes sidecars.
+// runningContainers returns the regular containers and the sidecar containers of spec.template. It
+// leaves out the init containers that exit before the application starts.
 func runningContainers(spec v1alpha1.WebAppSpec) []corev1.Container {
 	if spec.Template == nil {
 		return nil
@@ -155,7 +167,7 @@ func hasReadinessProbe(spec v1alpha1.WebAppSpec) bool {
 	return slices.ContainsFunc(runningContainers(spec), func(c corev1.Container) bool { return c.ReadinessProbe != nil })
 }
 
-// desiredService returns the fields of the Service that a WebApp manages.
+// desiredService returns the apply configuration for the Service of app.
 func desiredService(app *v1alpha1.WebApp) (*corev1ac.ServiceApplyConfiguration, error) {
 	spec := corev1ac.ServiceSpec().WithSelector(selector(app.Name))
 	if err := convert(servicePorts(app.Spec), &spec.Ports); err != nil {
@@ -171,7 +183,8 @@ func desiredService(app *v1alpha1.WebApp) (*corev1ac.ServiceApplyConfiguration, 
 	return service, nil
 }
 
-// convert copies an API type to its apply configuration, which has the same JSON form.
+// convert copies a value of an API type into the corresponding apply configuration. It marshals and
+// unmarshals the value, because both types have the same JSON form.
 func convert(from, to any) error {
 	data, err := json.Marshal(from)
 	if err != nil {

@@ -35,7 +35,7 @@ func TestPortsAndTheReadinessProbeFollowTheSpec(t *testing.T) {
 		spec          string
 		wantContainer []int32
 		wantService   string // port->targetPort
-		wantProbe     string // its port
+		wantProbe     string // the port of the readiness probe
 	}{
 		"default":                  {``, []int32{8080}, "8080->http", "8080"},
 		"port":                     {`port: 81`, []int32{81}, "81->http", "81"},

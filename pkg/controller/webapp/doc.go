@@ -1,23 +1,28 @@
-// Package webapp reconciles a WebApp into a Deployment and a Service. docs/webapp.md describes that for users.
+// Package webapp implements the controller that manages a Deployment and a Service for each WebApp.
+// docs/webapp.md describes its behavior for users.
 //
-// Call [New] in the setup of a manager's controller, as cmd/controller does:
+// Call [New] in the setup function that you pass to a manager, as cmd/controller does:
 //
 //	c := webapp.New(kube, client, scope, queue, events)
 //	return c.Primary(), c.Reconcile
 //
-// The package is also meant to be read and copied. It has the same layout as package applicationroute:
+// The package is also an example to read and copy. It has the same layout as package
+// applicationroute:
 //
-//	controller.go    Reconcile, as a list of steps
-//	informers.go     what is cached, and which events enqueue a key
-//	transform.go     what the caches keep of an object
+//	controller.go    contains Reconcile, which calls the other steps in order
+//	informers.go     sets up the informers and their event handlers
+//	transform.go     trims objects before they are cached
 //	dependencies.go  looks up the ConfigMaps that a WebApp refers to
-//	desired.go       the children that a WebApp should have, as pure functions; ports.go has their ports
-//	children.go      applies them
+//	desired.go       computes the desired children in pure functions; ports.go computes the ports
+//	children.go      applies the children
 //	status.go        computes and writes the status; pods.go finds out why pods are not ready
-//	finalize.go      drains a deleted WebApp
+//	finalize.go      waits for the pods of a deleted WebApp to terminate
 //
 // # Limits
 //
-// Secrets are not read, so a change to one does not roll the pods. Only Deployments and Services with the WebApp label
-// are watched: if another one occupies a WebApp's name, its deletion is noticed at the next retry.
+// The controller does not read Secrets, so changing a Secret does not trigger a rollout.
+//
+// The controller watches only the Deployments and Services that have the label
+// platform.tejo.dev/webapp. If an object without the label is using the name of a WebApp, the
+// controller does not notice the deletion of that object until the next retry.
 package webapp

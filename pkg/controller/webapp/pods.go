@@ -19,29 +19,39 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
-// Pods are not watched, because a cache of them would be larger than all others together. They are listed for the
-// WebApps that keep waiting for them.
+// The controller does not watch pods, because a pod cache would be larger than all its other caches
+// together. Instead, it periodically lists the pods of each WebApp whose pods stay unavailable.
+// These constants control the timing of those list requests.
 const (
-	// minListInterval is the least time between two lists, for all WebApps together.
+	// minListInterval is the minimum time between two list requests, across all WebApps.
 	minListInterval = 200 * time.Millisecond
-	// firstCheckDelay lets an ordinary rollout finish without a list.
+	// firstCheckDelay is how long pods must be unavailable before they are first listed. An
+	// ordinary rollout finishes within this time and needs no list request.
 	firstCheckDelay = 20 * time.Second
-	// minCheckInterval is the least time between two lists for one WebApp.
+	// minCheckInterval is the minimum time between two list requests for the same WebApp.
 	minCheckInterval = 15 * time.Second
-	// slowPodThreshold is how long a pod that reports no failure may take before the status names it.
+	// slowPodThreshold is the age at which a pod that is not ready is named in the status, even if
+	// the pod reports no failure.
 	slowPodThreshold = 15 * time.Second
-	// podListTimeout bounds how long a list holds a worker.
+	// podListTimeout limits how long a list request can block a worker.
 	podListTimeout = 10 * time.Second
 )
 
-// commandPrefix introduces the command with which a message about a pod ends.
+// commandPrefix separates the description of a pod's problem from the kubectl command that is
+// suggested at the end of the message.
 const commandPrefix = ". For more: "
 
-// checkPods returns why the pods of app are not ready, or "", and when to check again. d is the Deployment, or nil. It lists
-// the pods only if that is due and the rate limit allows it, and otherwise returns the cause that it has found last.
+// checkPods returns a message that explains why the pods of app are not ready, and a Result that
+// schedules the next check. The message is empty if no problem is known. d is the Deployment of
+// app, or nil if there is none.
+//
+// It lists the pods only if a check is due and the rate limit allows a request. Otherwise it
+// returns the message from the previous check.
 func (c *Controller) checkPods(ctx context.Context, app *v1alpha1.WebApp, d *appsv1.Deployment) (cause string, _ controller.Result) {
 	key := cache.MetaObjectToName(app)
-	if d == nil || !waitsForPods(d) { // also right after each change to d, so a new rollout starts afresh
+	// waitsForPods is also false right after the spec of d changes, so each new rollout discards
+	// the previous check.
+	if d == nil || !waitsForPods(d) {
 		c.podChecks.forget(key)
 		return "", controller.Result{}
 	}
@@ -56,18 +66,24 @@ func (c *Controller) checkPods(ctx context.Context, app *v1alpha1.WebApp, d *app
 	return check.cause, controller.Result{RequeueAfter: check.requeueDelay(), Reason: "waiting for pods"}
 }
 
-// waitsForPods reports whether the Deployment controller has seen the latest spec, and has pods that are not available.
+// waitsForPods reports whether some pods of d are unavailable. It returns false until the
+// Deployment controller has observed the latest spec of d.
 func waitsForPods(d *appsv1.Deployment) bool {
 	return d.Status.ObservedGeneration >= d.Generation && d.Status.AvailableReplicas < d.Status.Replicas
 }
 
-// findCause lists the pods of app and returns a message that names one, or "". It returns the previous message for as long
-// as that is true, so that neither a retry of the kubelet nor a second pod with a problem causes a write.
+// findCause lists the pods of app and returns a message that explains why one of them is not ready.
+// It returns "" if no pod is failing or slow to start.
+//
+// previous is the message from the previous check. findCause returns it unchanged if that problem
+// still exists, or if the list request fails. This avoids a status update each time the kubelet
+// retries or another pod fails.
 func (c *Controller) findCause(ctx context.Context, app *v1alpha1.WebApp, previous string) string {
 	ctx, cancel := context.WithTimeout(ctx, podListTimeout)
 	defer cancel()
 	problems, err := podstatus.Problems(ctx, c.kube.CoreV1().Pods(app.Namespace), selector(app.Name).String())
-	if err != nil { // the status is right without a cause, so the reconcile has not failed
+	if err != nil {
+		// Do not fail the reconcile, because the status is still correct without a cause.
 		klog.FromContext(ctx).Error(err, "Cannot find out why pods are not ready")
 		return previous
 	}
@@ -84,7 +100,9 @@ func (c *Controller) findCause(ctx context.Context, app *v1alpha1.WebApp, previo
 	return ""
 }
 
-// reportedCause returns the result of findCause that is in the status of app, or "".
+// reportedCause returns the message of app's Ready condition if the message describes a problem
+// with a pod (see findCause). It returns "" for any other message, or if the condition is from an
+// older generation.
 func reportedCause(app *v1alpha1.WebApp) string {
 	ready := meta.FindStatusCondition(app.Status.Conditions, "Ready")
 	if ready == nil || ready.ObservedGeneration != app.Generation || !strings.Contains(ready.Message, commandPrefix+"kubectl ") {
@@ -93,14 +111,18 @@ func reportedCause(app *v1alpha1.WebApp) string {
 	return ready.Message
 }
 
-// podCheck is what is known about the pods of one WebApp.
+// podCheck holds the result of the last check of one WebApp's pods, and the time of the next check.
 type podCheck struct {
-	due   time.Time // of the next list
-	cause string    // see findCause
+	due   time.Time // when to list the pods next
+	cause string    // the message from findCause, or ""
 }
 
-// requeueDelay returns the time until the check is due. One that is overdue has hit the rate limit, and backs off by an
-// eighth of how late it is. That keeps a long backlog cheap, and lets a WebApp that has just begun to fail try more often.
+// requeueDelay returns how long to wait before requeuing the WebApp. This is normally the time
+// until the check is due.
+//
+// If the check is overdue, the rate limit has postponed it. The delay then grows by an eighth of
+// the overdue time, plus jitter. As a result, a long backlog causes few reconciles, and a WebApp
+// that has just started to fail retries more often than the backlog.
 func (c podCheck) requeueDelay() time.Duration {
 	overdue := time.Since(c.due)
 	if overdue < 0 {
@@ -109,7 +131,8 @@ func (c podCheck) requeueDelay() time.Duration {
 	return wait.Jitter(minListInterval+overdue/8, 1)
 }
 
-// podChecks has a podCheck for each WebApp that waits for pods. It is safe for concurrent use.
+// podChecks stores a podCheck for each WebApp that has unavailable pods, and limits the rate of pod
+// list requests. It is safe for concurrent use.
 type podChecks struct {
 	limiter *rate.Limiter
 
@@ -121,8 +144,10 @@ func newPodChecks() *podChecks {
 	return &podChecks{limiter: rate.NewLimiter(rate.Every(minListInterval), 1), checks: map[cache.ObjectName]podCheck{}}
 }
 
-// newCheck returns the podCheck of a WebApp that has none. If its status has a cause already, as after a restart, it is
-// scheduled like a repeat, so that WebApps without a known cause go first.
+// newCheck returns the initial podCheck for a WebApp. cause is the pod problem that the WebApp's
+// status already reports, for example after a restart of the controller, or "". A WebApp with a
+// cause is scheduled as if it had just been checked, so that WebApps without a known cause are
+// checked first.
 func (p *podChecks) newCheck(cause string) podCheck {
 	if cause != "" {
 		return podCheck{due: p.nextDue(), cause: cause}
@@ -130,8 +155,9 @@ func (p *podChecks) newCheck(cause string) podCheck {
 	return podCheck{due: time.Now().Add(firstCheckDelay)}
 }
 
-// nextDue returns when to repeat a check. The interval grows with the number of WebApps, so that repeats take at most
-// half of the rate limit, and the rest is free for those that begin to fail.
+// nextDue returns the time of the next check for a WebApp that has just been checked. The interval
+// grows with the number of waiting WebApps, so that repeated checks use at most half of the rate
+// limit. The other half stays available for WebApps that have just started to fail.
 func (p *podChecks) nextDue() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -41,7 +41,7 @@ type podFixture struct {
 	mu          sync.Mutex
 	apps        map[string]*v1alpha1.WebApp
 	deployments map[string]appsv1.DeploymentStatus
-	pods        []corev1.Pod // of every WebApp
+	pods        []corev1.Pod // the pods that are listed for every WebApp
 	listErr     error
 	lists       []time.Time
 	writes      int
@@ -74,7 +74,7 @@ func (f *podFixture) start() {
 	})
 	c := &Controller{kube: kube, client: client.PlatformV1alpha1(), events: f.events, podChecks: newPodChecks()}
 	reconcile := func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
-		f.mu.Lock() // for the reactors too
+		f.mu.Lock() // also protects the state that the reactors use
 		defer f.mu.Unlock()
 		start, app := time.Now(), f.apps[key.Name]
 		d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: new(int32(1))}, Status: f.deployments[key.Name]}
@@ -95,7 +95,8 @@ func (f *podFixture) start() {
 	f.queue, f.stop = queue, func() { cancel(); running.Wait() }
 }
 
-// setDeployment also creates the WebApp.
+// setDeployment sets the status of a WebApp's Deployment and enqueues the WebApp. It creates the
+// WebApp if necessary.
 func (f *podFixture) setDeployment(name string, s appsv1.DeploymentStatus) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -112,7 +113,8 @@ func (f *podFixture) setPods(listErr error, pods ...corev1.Pod) {
 	f.pods, f.listErr = pods, listErr
 }
 
-// pass lets time pass, and returns the requests that were made since its last call.
+// pass advances the fake clock by d, and returns the requests that were made since the previous
+// call.
 func (f *podFixture) pass(d time.Duration) (lists []time.Time, writes int) {
 	time.Sleep(d)
 	synctest.Wait()
@@ -122,7 +124,7 @@ func (f *podFixture) pass(d time.Duration) (lists []time.Time, writes int) {
 	return lists, writes
 }
 
-// expectReady checks how "Reason: message" of the condition Ready begins.
+// expectReady checks that the Ready condition, formatted as "Reason: message", starts with want.
 func (f *podFixture) expectReady(name, want string) {
 	f.Helper()
 	f.mu.Lock()
@@ -192,7 +194,7 @@ func TestCauseIsWrittenOnlyWhenItChanges(t *testing.T) {
 		f.pass(0)
 		f.expectEvent("Warning ProgressDeadlineExceeded cannot pull the image")
 
-		f.setDeployment("web", unobserved) // a fix
+		f.setDeployment("web", unobserved) // the user fixes the spec
 		f.pass(0)
 		f.setDeployment("web", unavailable)
 		f.pass(0)

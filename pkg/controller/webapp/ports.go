@@ -12,14 +12,19 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 )
 
-// The name and the default of the container port that spec.port stands for.
+// The name and the default number of the container port that is added for spec.port.
 const (
 	portName    = "http"
 	defaultPort = 8080
 )
 
-// mainPort returns the container port that spec.port stands for, and whether the template declares it. Of the first
-// container's TCP ports with that number, or with any if spec.port is not set, it is the one named "http", or else the first.
+// mainPort returns the port on which the first container serves the application, and reports
+// whether spec.template declares that port.
+//
+// It chooses among the TCP ports of the first container. If spec.port is set, only ports with that
+// number are considered. It prefers the port named "http", and otherwise takes the first match. If
+// no port matches, it returns a new port named "http" whose number is spec.port, or 8080 by
+// default.
 func mainPort(spec v1alpha1.WebAppSpec) (main corev1.ContainerPort, declared bool) {
 	main = corev1.ContainerPort{Name: portName, ContainerPort: cmp.Or(spec.Port, defaultPort)}
 	if spec.Template == nil || len(spec.Template.Spec.Containers) == 0 {
@@ -34,20 +39,26 @@ func mainPort(spec v1alpha1.WebAppSpec) (main corev1.ContainerPort, declared boo
 	return main, declared
 }
 
-// needsMainPort reports whether the first container must have the main port. It need not if the WebApp has a template and
-// spec.ports, and neither spec.port nor a targetPort asks for it.
+// needsMainPort reports whether the first container must declare the port that mainPort returns.
+// This is the case if any of the following is true:
+//
+//   - spec.port is set.
+//   - spec.template or spec.ports is unset.
+//   - An entry of spec.ports targets the main port (see targetsMainPort).
 func needsMainPort(spec v1alpha1.WebAppSpec) bool {
 	return spec.Port != 0 || spec.Template == nil || len(spec.Ports) == 0 ||
 		slices.ContainsFunc(spec.Ports, func(port v1alpha1.ServicePort) bool { return targetsMainPort(spec, port) })
 }
 
-// targetsMainPort reports whether a port of the Service targets the name "http", and the template leaves that to spec.port.
+// targetsMainPort reports whether the given Service port refers to spec.port. This is the case if
+// its targetPort is "http" and no container in the template declares a port with that name.
 func targetsMainPort(spec v1alpha1.WebAppSpec, port v1alpha1.ServicePort) bool {
 	_, declared := declaredPort(spec, portName)
 	return port.TargetPort != nil && *port.TargetPort == intstr.FromString(portName) && !declared
 }
 
-// declaredPort returns the number of the template's port of that name.
+// declaredPort returns the number of the container port with the given name in spec.template. It
+// searches the regular containers and the sidecars.
 func declaredPort(spec v1alpha1.WebAppSpec, name string) (number int32, found bool) {
 	for _, c := range runningContainers(spec) {
 		for _, port := range c.Ports {
@@ -59,11 +70,14 @@ func declaredPort(spec v1alpha1.WebAppSpec, name string) (number int32, found bo
 	return 0, false
 }
 
-// servicePorts returns the ports of the Service. Each has a targetPort, even the default one, so that an edit of it is reverted.
+// servicePorts returns the desired ports of the Service. It always sets targetPort, even to its
+// default value, so that the controller owns the field and reverts changes to it.
 func servicePorts(spec v1alpha1.WebAppSpec) []v1alpha1.ServicePort {
 	main, _ := mainPort(spec)
 	mainTarget := intstr.FromInt32(main.ContainerPort)
-	if main.Name != "" { // a name reaches both old and new pods while the number changes
+	// Prefer the name, which matches both old and new pods during a rollout that changes the port
+	// number.
+	if main.Name != "" {
 		mainTarget = intstr.FromString(main.Name)
 	}
 	if len(spec.Ports) == 0 {
@@ -75,16 +89,20 @@ func servicePorts(spec v1alpha1.WebAppSpec) []v1alpha1.ServicePort {
 		switch {
 		case port.TargetPort == nil:
 			ports[n].TargetPort = new(intstr.FromInt32(port.Port))
-		case targetsMainPort(spec, port) && main.Name != portName: // the template has it under another name, or under none
+		case targetsMainPort(spec, port) && main.Name != portName:
+			// The template declares the main port, but does not name it "http", so use its number.
 			ports[n].TargetPort = new(intstr.FromInt32(main.ContainerPort))
 		}
 	}
 	return ports
 }
 
-// probedPort returns the port for the default readiness probe: the target of the Service's first TCP port. It resolves a name
-// to its number, because a probe knows only the names of its own container. A name that no container declares is returned as it
-// is. The probe then fails, as it should, because the Service cannot reach the pod either.
+// probedPort returns the port for the default readiness probe, which is the targetPort of the
+// Service's first TCP port. found is false if the Service has no TCP port.
+//
+// A named port is resolved to its number, because a probe can use only the port names of its own
+// container. If no container declares the name, the name is returned unchanged. The probe then
+// fails, which is correct, because the Service cannot reach the pod either.
 func probedPort(spec v1alpha1.WebAppSpec) (_ intstr.IntOrString, found bool) {
 	ports := servicePorts(spec)
 	n := slices.IndexFunc(ports, func(port v1alpha1.ServicePort) bool {
@@ -106,8 +124,9 @@ func probedPort(spec v1alpha1.WebAppSpec) (_ intstr.IntOrString, found bool) {
 	return target, true
 }
 
-// targetContainer returns the container or sidecar that declares the target of one of the servicePorts. A container may listen on
-// a port that it does not declare, so the first one is returned if none does.
+// targetContainer returns the container or sidecar that declares the targetPort of the given
+// Service port. If no container declares it, targetContainer returns the first container, because a
+// container can listen on a port without declaring it. port.TargetPort must not be nil.
 func targetContainer(pod *corev1ac.PodSpecApplyConfiguration, port v1alpha1.ServicePort) *corev1ac.ContainerApplyConfiguration {
 	isTarget := func(p corev1ac.ContainerPortApplyConfiguration) bool {
 		name, number := intstr.FromString(ptr.Deref(p.Name, "")), intstr.FromInt32(ptr.Deref(p.ContainerPort, 0))

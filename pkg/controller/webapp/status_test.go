@@ -70,7 +70,7 @@ func TestRolloutStateFollowsTheDeploymentsStatus(t *testing.T) {
 	}
 }
 
-// The messages are those of Kubernetes.
+// The messages in this test are copied from Kubernetes.
 func TestRejectedPodsAreDegradedOnlyIfThatIsPermanent(t *testing.T) {
 	const (
 		forbidden = `pods "web-5d9c-x2x4q" is forbidden: `

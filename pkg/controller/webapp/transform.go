@@ -13,26 +13,34 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// These transforms list what to keep rather than what to drop, because a tenant can make almost any field huge.
+// The transforms in this file trim objects before they are cached. They list the fields to keep
+// rather than the fields to drop, because a tenant can make almost any field very large.
 
-// contentHashKey is the only key of a cached ConfigMap.
+// contentHashKey is the key in Data under which hashConfigMap stores the hash. A cached ConfigMap
+// has no other keys.
 const contentHashKey = "hash"
 
-// hashConfigMap replaces the content of a ConfigMap with a hash. Changing how it is computed restarts pods on upgrade.
+// hashConfigMap is an informer transform that replaces the content of a ConfigMap with a hash. The
+// hash is part of the pod template, so changing the algorithm would restart pods when the
+// controller is upgraded.
 func hashConfigMap(o informer.Object) {
 	m := o.(*corev1.ConfigMap)
-	content, _ := json.Marshal([]any{m.Data, m.BinaryData}) // sorts the keys, and cannot fail for strings and bytes
+	// Marshal sorts the keys, and cannot fail for maps of strings and bytes.
+	content, _ := json.Marshal([]any{m.Data, m.BinaryData})
 	hash := sha256.Sum256(content)
 	*m = corev1.ConfigMap{ObjectMeta: informer.Identity(m)}
 	m.Data = map[string]string{contentHashKey: hex.EncodeToString(hash[:16])}
 }
 
-// childTrimmer has the transforms for Deployments and Services.
+// childTrimmer provides the informer transforms that drop unneeded fields from Deployments and
+// Services before they are cached.
 type childTrimmer struct {
 	metadata *child.Trimmer
 }
 
-// trimDeployment keeps what scale and rolloutState read. Only a child keeps conditions, because their messages can be long.
+// trimDeployment drops the fields of a Deployment that the controller does not read (see scale and
+// rolloutState). It keeps conditions only if a WebApp controls the Deployment, because their
+// messages can be long.
 func (t childTrimmer) trimDeployment(o informer.Object) {
 	d := o.(*appsv1.Deployment)
 	var conditions []appsv1.DeploymentCondition
@@ -46,19 +54,23 @@ func (t childTrimmer) trimDeployment(o informer.Object) {
 	d.Status.Conditions = conditions
 }
 
-// trimService keeps only metadata. Apply detects drift by the managedFields.
+// trimService drops everything from a Service except the metadata that the controller needs. The
+// spec is not needed, because child.Set.Apply uses managedFields to detect changes by other
+// writers.
 func (t childTrimmer) trimService(o informer.Object) {
 	service := o.(*corev1.Service)
 	*service = corev1.Service{ObjectMeta: t.trimmedMetadata(service)}
 }
 
-// isChild reports whether the WebApp of the same name controls o.
+// isChild reports whether o is controlled by a WebApp with the same name as o.
 func isChild(o metav1.Object) bool {
 	ref := metav1.GetControllerOfNoCopy(o)
 	return ref != nil && ref.Kind == kind.Kind && ref.Name == o.GetName()
 }
 
-// trimmedMetadata returns the identity and the shard of o and, if it is a child, the metadata that child.Set reads. It modifies o.
+// trimmedMetadata returns the part of o's metadata that is cached. It always includes the shard
+// label and the identifying fields, such as the name and the UID. If a WebApp controls o, it also
+// includes the owner reference, annotations and managedFields that child.Set needs. It modifies o.
 func (t childTrimmer) trimmedMetadata(o informer.Object) metav1.ObjectMeta {
 	kept := informer.Identity(o)
 	if isChild(o) {
