@@ -16,13 +16,16 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
-// These pure functions turn what a gateway reports into a State. Those that look for a problem return the zero State if
-// there is none.
+// The pure functions in this file convert the status that a gateway reports into a status.State.
+// The functions whose names end in "Problem" return the zero State if they find no problem.
 
-// anyGeneration makes reportedProblem accept conditions of any age. It is for those of a Gateway, or each edit of one would
-// make all its routes not Ready for a moment.
+// anyGeneration makes reportedProblem consider conditions regardless of their observedGeneration.
+// It is used for the conditions of a Gateway, so that editing a Gateway does not change the status
+// of all its routes until the gateway has processed the edit.
 const anyGeneration = 0
 
+// timeoutProblem returns a Degraded state if route sets spec.timeout and class does not support
+// request timeouts. Otherwise it returns the zero State.
 func timeoutProblem(route *v1alpha1.ApplicationRoute, class *gatewayv1.GatewayClass) status.State {
 	if route.Spec.Timeout == nil || !lacksFeature(class, "HTTPRouteRequestTimeout") {
 		return status.State{}
@@ -31,23 +34,28 @@ func timeoutProblem(route *v1alpha1.ApplicationRoute, class *gatewayv1.GatewayCl
 		"so spec.timeout has no effect. Remove it, or use another Gateway.", class.Name))
 }
 
-// lacksFeature reports whether a GatewayClass lists its features, which is optional, and this is not among them.
+// lacksFeature reports whether feature is missing from the supported features of class. It returns
+// false if class lists no features at all, because the list is optional.
 func lacksFeature(class *gatewayv1.GatewayClass, feature gatewayv1.FeatureName) bool {
 	features := class.Status.SupportedFeatures
 	return len(features) > 0 && !slices.Contains(features, gatewayv1.SupportedFeature{Name: feature})
 }
 
-// listenerProblem returns the problem of the Gateway's listener that the route names. If it names none, it returns that of a
-// listener for one of its hostnames, unless another listener serves that hostname.
+// listenerProblem returns a State that describes a problem with the Gateway listeners that route
+// uses, or the zero State if there is no problem.
+//
+// If route sets spec.gateway.sectionName, only that listener is checked. Otherwise, a problem is
+// reported only if all the listeners that could serve one of the route's hostnames have a problem.
 func listenerProblem(route *v1alpha1.ApplicationRoute, gateway *gatewayv1.Gateway) status.State {
 	if name := sectionName(route); name != "" {
 		return namedListenerProblem(gateway, name)
 	}
-	if route.Spec.TLSSecret != "" { // it has listeners of its own
+	if route.Spec.TLSSecret != "" { // the route uses the listeners of its ListenerSet instead
 		return status.State{}
 	}
 	for _, hostname := range route.Spec.Hostnames {
-		var problems []status.State // one for each listener, which is zero if that works
+		// problems has an entry for each matching listener. A healthy listener adds the zero State.
+		var problems []status.State
 		for _, l := range gateway.Spec.Listeners {
 			if canAttach(l, hostname, route.Namespace == gateway.Namespace) {
 				problems = append(problems, namedListenerProblem(gateway, l.Name))
@@ -69,8 +77,9 @@ func namedListenerProblem(gateway *gatewayv1.Gateway, name gatewayv1.SectionName
 	return status.State{}
 }
 
-// canAttach reports whether a listener may serve a hostname of an HTTPRoute. A selector of namespaces is assumed to match,
-// because Namespaces are not cached.
+// canAttach reports whether listener l can serve an HTTPRoute with the given hostname.
+// sameNamespace is true if the HTTPRoute is in the Gateway's namespace. If the listener selects
+// namespaces by label, the selector is assumed to match, because Namespaces are not cached.
 func canAttach(l gatewayv1.Listener, hostname string, sameNamespace bool) bool {
 	from := gatewayv1.NamespacesFromSame
 	if l.AllowedRoutes != nil && l.AllowedRoutes.Namespaces != nil {
@@ -84,13 +93,16 @@ func canAttach(l gatewayv1.Listener, hostname string, sameNamespace bool) bool {
 	return speaksHTTP && admitsNamespace && admitsHostname
 }
 
-// matchesHostname reports whether a hostname, which may begin with a wildcard, includes another.
+// matchesHostname reports whether hostname matches pattern. The pattern is either an exact hostname
+// or a wildcard such as "*.example.com".
 func matchesHostname(pattern, hostname string) bool {
 	suffix, isWildcard := strings.CutPrefix(pattern, "*")
 	return pattern == hostname || isWildcard && strings.HasSuffix(hostname, suffix)
 }
 
-// gatewayProblem reads only the condition Programmed. Accepted may be False because of an unrelated listener.
+// gatewayProblem returns a State that describes why gateway is not programmed, or the zero State if
+// it reports no such problem. It ignores the Accepted condition, which can be False because of a
+// listener that the route does not use.
 func gatewayProblem(gateway *gatewayv1.Gateway) status.State {
 	programmed := meta.FindStatusCondition(gateway.Status.Conditions, "Programmed")
 	if programmed == nil {
@@ -99,7 +111,8 @@ func gatewayProblem(gateway *gatewayv1.Gateway) status.State {
 	return reportedProblem(describeGateway(gateway), []metav1.Condition{*programmed}, anyGeneration)
 }
 
-// listenerSetProblem takes nil for a route without a tlsSecret.
+// listenerSetProblem returns a State that describes why set is not serving yet, or the zero State
+// if there is no problem. set is nil for a route without a tlsSecret, which is not a problem.
 func listenerSetProblem(set *gatewayv1.ListenerSet, gateway *gatewayv1.Gateway, class *gatewayv1.GatewayClass) status.State {
 	if set == nil {
 		return status.State{}
@@ -114,8 +127,12 @@ func listenerSetProblem(set *gatewayv1.ListenerSet, gateway *gatewayv1.Gateway, 
 	return reportedListenerSetProblem(set)
 }
 
-// reportedListenerSetProblem looks at each listener first, because a ListenerSet is Accepted as soon as one listener is. Another
-// listener may still be in conflict over its hostname, or lack its certificate.
+// reportedListenerSetProblem returns the first problem that the gateway reports in the status of
+// set, or the zero State if there is none.
+//
+// It checks each listener before the conditions of the set itself, because a ListenerSet is
+// Accepted as soon as one listener is accepted. Another listener can still have a hostname conflict
+// or a missing certificate.
 func reportedListenerSetProblem(set *gatewayv1.ListenerSet) status.State {
 	for _, l := range set.Status.Listeners {
 		if problem := reportedProblem("listener "+string(l.Name), l.Conditions, set.Generation); problem != (status.State{}) {
@@ -125,8 +142,11 @@ func reportedListenerSetProblem(set *gatewayv1.ListenerSet) status.State {
 	return reportedProblem("ListenerSet", set.Status.Conditions, set.Generation)
 }
 
-// httpRouteState returns what the route's own gateway reports on the HTTPRoute. It is never zero. The status may also have
-// entries for former parents and from other controllers. Some gateways write one for each listener, of which one must accept.
+// httpRouteState converts the status of httpRoute into a State. It never returns the zero State.
+//
+// It ignores status entries that are outdated, that describe a former parent, or that were written
+// by the controller of another GatewayClass. Some gateways write an entry for each listener. The
+// route is Ready if at least one entry reports no problem.
 func httpRouteState(httpRoute *gatewayv1.HTTPRoute, gateway *gatewayv1.Gateway, class *gatewayv1.GatewayClass) status.State {
 	var firstProblem status.State
 	for _, entry := range httpRoute.Status.Parents {
@@ -143,7 +163,8 @@ func httpRouteState(httpRoute *gatewayv1.HTTPRoute, gateway *gatewayv1.Gateway, 
 	return cmp.Or(firstProblem, status.Progressing("WaitingForGateway", notReportedMessage(gateway, "HTTPRoute")))
 }
 
-// hasParent reports whether the spec of an HTTPRoute has the parent that an entry of its status is about.
+// hasParent reports whether spec.parentRefs of httpRoute contains reported, which is the parent
+// reference from one of its status entries.
 func hasParent(httpRoute *gatewayv1.HTTPRoute, reported gatewayv1.ParentReference) bool {
 	namespace := gatewayv1.Namespace(httpRoute.Namespace)
 	return slices.ContainsFunc(httpRoute.Spec.ParentRefs, func(parent gatewayv1.ParentReference) bool {
@@ -154,13 +175,16 @@ func hasParent(httpRoute *gatewayv1.HTTPRoute, reported gatewayv1.ParentReferenc
 	})
 }
 
-// hasObserved reports whether the gateway has written these conditions for that generation.
+// hasObserved reports whether the gateway has processed the given generation of an object, based on
+// the observedGeneration of the Accepted condition.
 func hasObserved(conditions []metav1.Condition, generation int64) bool {
 	accepted := meta.FindStatusCondition(conditions, "Accepted")
 	return accepted != nil && accepted.ObservedGeneration >= generation
 }
 
-// reportedProblem returns the first problem among the conditions that a gateway has written for that generation.
+// reportedProblem returns a State that describes the first problem in the given Gateway API
+// conditions, or the zero State if there is none. It ignores conditions that are older than
+// generation. subject names the object at the start of the message, for example "HTTPRoute".
 func reportedProblem(subject string, conditions []metav1.Condition, generation int64) status.State {
 	for _, conditionType := range []string{"Conflicted", "ResolvedRefs", "Accepted", "Programmed"} {
 		c := meta.FindStatusCondition(conditions, conditionType)
@@ -171,7 +195,8 @@ func reportedProblem(subject string, conditions []metav1.Condition, generation i
 		switch {
 		case c.Status == metav1.ConditionUnknown, c.Type == "Programmed", c.Reason == "Pending":
 			return status.Progressing(c.Reason, message)
-		case c.Type == "ResolvedRefs", c.Reason == "NoMatchingParent": // a Service, certificate or listener may be late
+		case c.Type == "ResolvedRefs", c.Reason == "NoMatchingParent":
+			// The missing Service, certificate or listener might still be created.
 			return status.Waiting(c.Reason, message)
 		}
 		return status.Degraded(c.Reason, message)

@@ -17,35 +17,39 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// The CRDs of the children.
+// The names of the Gateway API CRDs that define the children of a route.
 const (
 	httpRouteCRD   = "httproutes." + gatewayv1.GroupName
 	listenerSetCRD = "listenersets." + gatewayv1.GroupName
 )
 
-// crdPollInterval is how often a route that lacks a CRD is requeued.
+// crdPollInterval is how often a route is requeued while a CRD that it needs is not installed.
 const crdPollInterval = 10 * time.Second
 
-// dependencies is what the caches say about the objects that a route refers to.
+// dependencies holds the result of looking up the objects that a route refers to.
 type dependencies struct {
-	missingCRD string           // the first one that the route needs and that is not installed, or ""
-	gatewayKey cache.ObjectName // see gatewayOf
+	missingCRD string           // the result of Controller.missingCRD
+	gatewayKey cache.ObjectName // the result of Controller.gatewayOf
 
-	gateway *gatewayv1.Gateway      // nil if it was not found
-	class   *gatewayv1.GatewayClass // likewise
+	gateway *gatewayv1.Gateway      // nil if the Gateway was not found
+	class   *gatewayv1.GatewayClass // nil if the Gateway or its class was not found
 
 	missing       []string // a message for each object or port that is missing
-	missingReason string   // that of the first message
-	err           error    // set if a cache cannot tell whether an object exists
+	missingReason string   // the condition reason for the first entry of missing
+	err           error    // set if a cache cannot determine whether an object exists
 }
 
-// lookUpDependencies reads only caches. It goes on after an object that is missing, so that the status names all of them.
+// lookUpDependencies looks up the Services, the Secret, the Gateway and the GatewayClass that route
+// refers to, using only the caches. It does not stop at the first missing object, so that the
+// status can list all of them.
 func (c *Controller) lookUpDependencies(route *v1alpha1.ApplicationRoute) dependencies {
 	d := dependencies{missingCRD: c.missingCRD(route), gatewayKey: c.gatewayOf(route)}
 
 	for _, backend := range route.Spec.Backends {
 		if ptr.Deref(backend.Weight, 1) == 0 {
-			continue // it gets no traffic, so the gateway alone decides whether its Service has to exist
+			// This backend receives no traffic, so let the gateway decide whether its Service must
+			// exist.
+			continue
 		}
 		service, err := c.services.Get(cache.NewObjectName(route.Namespace, backend.Service))
 		if err != nil {
@@ -76,7 +80,9 @@ func (c *Controller) lookUpDependencies(route *v1alpha1.ApplicationRoute) depend
 	return d
 }
 
-// addFailedGet records the error of a lister. Only some errors mean that a user has to create or fix the object.
+// addFailedGet records the error from looking up an object in a cache. An object that does not
+// exist or cannot be decoded is recorded as missing, because a user must create or fix it. Any
+// other error is stored in d.err.
 func (d *dependencies) addFailedGet(kind, name string, err error) {
 	switch {
 	case apierrors.IsNotFound(err):
@@ -90,10 +96,12 @@ func (d *dependencies) addFailedGet(kind, name string, err error) {
 
 func (d *dependencies) addMissing(reason, message string) {
 	d.missingReason = cmp.Or(d.missingReason, reason)
-	d.missing = slices.Compact(append(d.missing, message)) // two backends may be ports of the same Service
+	// Compact avoids repeating the message when consecutive backends use the same Service.
+	d.missing = slices.Compact(append(d.missing, message))
 }
 
-// state returns the State for the condition DependenciesReady, which is zero if all objects exist.
+// state returns the State to report in the DependenciesReady condition. It returns the zero State
+// if all dependencies exist.
 func (d *dependencies) state() status.State {
 	if d.err != nil {
 		return status.FromError(d.err)
@@ -101,7 +109,8 @@ func (d *dependencies) state() status.State {
 	return status.DependenciesNotFound(d.missingReason, d.missing...)
 }
 
-// gatewayOf returns the Gateway of a route. Its name is empty if neither the route nor the Options name one.
+// gatewayOf returns the namespace and name of the Gateway that route uses. The name is empty if
+// neither spec.gateway nor Options.DefaultGateway is set.
 func (c *Controller) gatewayOf(route *v1alpha1.ApplicationRoute) cache.ObjectName {
 	gateway := c.options.DefaultGateway
 	if g := route.Spec.Gateway; g != nil {
@@ -111,6 +120,8 @@ func (c *Controller) gatewayOf(route *v1alpha1.ApplicationRoute) cache.ObjectNam
 	return gateway
 }
 
+// missingCRD returns the name of a Gateway API CRD that route needs but that is not installed. It
+// returns "" if no CRD is missing.
 func (c *Controller) missingCRD(route *v1alpha1.ApplicationRoute) string {
 	switch {
 	case c.httpRoutes.CRDNotInstalled():
@@ -121,7 +132,8 @@ func (c *Controller) missingCRD(route *v1alpha1.ApplicationRoute) string {
 	return ""
 }
 
-// requeueForMissingCRD returns a Result that polls while a CRD is missing, because no event reports its installation.
+// requeueForMissingCRD returns a Result that requeues the route after crdPollInterval if a CRD is
+// missing. The controller has to poll, because it receives no event when a CRD is installed.
 func requeueForMissingCRD(deps dependencies) controller.Result {
 	if deps.missingCRD == "" {
 		return controller.Result{}

@@ -17,8 +17,10 @@ func commonLabels() map[string]string {
 	return map[string]string{"app.kubernetes.io/managed-by": "steadwatch"}
 }
 
-// desiredHTTPRoute returns all fields of the HTTPRoute that the controller manages. parentRefs and rules are atomic
-// lists, so a change to one of their defaulted fields is reverted too.
+// desiredHTTPRoute returns the apply configuration for the HTTPRoute of route.
+//
+// parentRefs and rules are atomic lists, so the controller owns every field in them. It therefore
+// also reverts changes to the fields that it leaves at their defaults.
 func desiredHTTPRoute(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName) *gatewayv1ac.HTTPRouteApplyConfiguration {
 	rule := gatewayv1ac.HTTPRouteRule() // matches every path by default
 	for _, b := range route.Spec.Backends {
@@ -35,9 +37,11 @@ func desiredHTTPRoute(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName
 	return gatewayv1ac.HTTPRoute(route.Name, route.Namespace).WithLabels(commonLabels()).WithSpec(spec)
 }
 
-// desiredParent returns what the HTTPRoute attaches to.
+// desiredParent returns the parent reference for the HTTPRoute of route. The parent is the route's
+// ListenerSet if spec.tlsSecret is set, and the Gateway otherwise.
 func desiredParent(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName) *gatewayv1ac.ParentReferenceApplyConfiguration {
-	if route.Spec.TLSSecret != "" { // only its own listeners, so that nothing is served without TLS
+	// With a tlsSecret, attach only to the ListenerSet, so that nothing is served without TLS.
+	if route.Spec.TLSSecret != "" {
 		return gatewayv1ac.ParentReference().WithKind("ListenerSet").
 			WithNamespace(gatewayv1.Namespace(route.Namespace)).WithName(gatewayv1.ObjectName(route.Name))
 	}
@@ -49,18 +53,23 @@ func desiredParent(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName) *
 	return parent
 }
 
-// sectionName returns the listener that a route names, or "".
+// sectionName returns spec.gateway.sectionName of route, or "" if it is unset.
 func sectionName(route *v1alpha1.ApplicationRoute) gatewayv1.SectionName {
 	return gatewayv1.SectionName(ptr.Deref(route.Spec.Gateway, v1alpha1.GatewayReference{}).SectionName)
 }
 
-// stayOnGateway keeps an HTTPRoute attached to its Gateway while its ListenerSet is not serving, so that adding a
-// tlsSecret causes no outage. Hostnames that were added since are left out: they must never be served without TLS.
+// stayOnGateway modifies desired so that the HTTPRoute keeps the Gateway parent that current has.
+// It is called while the ListenerSet is not serving yet, so that adding a tlsSecret to a route does
+// not cause an outage.
+//
+// It also removes the hostnames that current does not serve, because new hostnames must never be
+// served without TLS. If no hostname would remain, desired is left unchanged.
 func stayOnGateway(desired *gatewayv1ac.HTTPRouteApplyConfiguration, current *gatewayv1.HTTPRoute) {
 	served := slices.DeleteFunc(slices.Clone(desired.Spec.Hostnames), func(h gatewayv1.Hostname) bool {
 		return !slices.Contains(current.Spec.Hostnames, h)
 	})
-	if len(served) == 0 { // there is nothing to keep, and an HTTPRoute without hostnames would serve all
+	// An HTTPRoute without hostnames would serve every hostname, so do not keep it on the Gateway.
+	if len(served) == 0 {
 		return
 	}
 	for _, p := range current.Spec.ParentRefs {
@@ -72,8 +81,8 @@ func stayOnGateway(desired *gatewayv1ac.HTTPRouteApplyConfiguration, current *ga
 	}
 }
 
-// desiredListenerSet returns all fields of the ListenerSet that the controller manages: an HTTPS listener for each
-// hostname.
+// desiredListenerSet returns the apply configuration for the ListenerSet of route. It contains an
+// HTTPS listener for each hostname.
 func desiredListenerSet(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName) *gatewayv1ac.ListenerSetApplyConfiguration {
 	parent := gatewayv1ac.ParentGatewayReference().WithGroup(gatewayv1.GroupName).WithKind("Gateway").
 		WithNamespace(gatewayv1.Namespace(gateway.Namespace)).WithName(gatewayv1.ObjectName(gateway.Name))
@@ -89,7 +98,8 @@ func desiredListenerSet(route *v1alpha1.ApplicationRoute, gateway cache.ObjectNa
 	return gatewayv1ac.ListenerSet(route.Name, route.Namespace).WithLabels(commonLabels()).WithSpec(spec)
 }
 
-// listenerName returns a different name for each hostname. A name must not contain a "*".
+// listenerName returns a unique listener name for hostname. A listener name cannot contain "*", so
+// "*.example.com" becomes "wildcard.example.com", and "example.com" becomes "exact.example.com".
 func listenerName(hostname string) gatewayv1.SectionName {
 	if domain, wildcard := strings.CutPrefix(hostname, "*."); wildcard {
 		return gatewayv1.SectionName("wildcard." + domain)
@@ -97,7 +107,8 @@ func listenerName(hostname string) gatewayv1.SectionName {
 	return gatewayv1.SectionName("exact." + hostname)
 }
 
-// formatDuration writes 1.5s as 1s500ms, because the Gateway API has no fractions.
+// formatDuration formats d as a Gateway API duration, which cannot contain fractions. For example,
+// 1.5 seconds becomes "1s500ms".
 func formatDuration(d time.Duration) gatewayv1.Duration {
 	if whole := d.Truncate(time.Second); whole > 0 && whole < d {
 		return gatewayv1.Duration(whole.String() + (d - whole).String())

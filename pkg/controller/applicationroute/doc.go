@@ -1,23 +1,29 @@
-// Package applicationroute reconciles an ApplicationRoute into an HTTPRoute, and a ListenerSet if it has a tlsSecret.
-// docs/applicationroute.md describes that for users.
+// Package applicationroute implements the controller that manages an HTTPRoute for each
+// ApplicationRoute. If the route sets spec.tlsSecret, the controller also manages a ListenerSet.
+// docs/applicationroute.md describes its behavior for users.
 //
-// Call [New] in the setup of a manager's controller, as cmd/controller does:
+// Call [New] in the setup function that you pass to a manager, as cmd/controller does:
 //
-//	c := applicationroute.New(gatewayClient, client, scope, queue, events, applicationroute.Options{})
+//	c := applicationroute.New(gateway, client, scope, queue, events, applicationroute.Options{})
 //	return c.Primary(), c.Reconcile
 //
-// The package is also meant to be read and copied. It has the same layout as package webapp:
+// The package is also an example to read and copy. It has the same layout as package webapp:
 //
-//	controller.go    Reconcile, as a list of steps
-//	informers.go     what is cached, and which events enqueue a key
-//	transform.go     what the caches keep of an object; service.go has the type of a cached Service
+//	controller.go    contains Reconcile, which calls the other steps in order
+//	informers.go     sets up the informers and their event handlers
+//	transform.go     trims objects before they are cached; service.go defines a trimmed Service
 //	dependencies.go  looks up the objects that a route refers to
-//	desired.go       the children that a route should have, as pure functions
-//	children.go      applies them
-//	status.go        computes and writes the status; conditions.go reads what the gateway reports
+//	desired.go       computes the desired children in pure functions
+//	children.go      applies the children
+//	status.go        computes and writes the status; conditions.go reads the gateway's conditions
 //
 // # Limits
 //
-// Ready is based on what the gateway reports: no request is sent. The controller does not arbitrate between routes
-// with the same hostname. It needs to list and watch Gateways and GatewayClasses in the whole cluster.
+// The Ready condition is based on the status that the gateway reports. The controller does not send
+// test requests through the gateway.
+//
+// The controller does not resolve conflicts between routes that use the same hostname.
+//
+// The controller needs permission to list and watch Gateways and GatewayClasses in the whole
+// cluster.
 package applicationroute

@@ -11,11 +11,12 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
-// Each route that attaches changes the status of its Gateway, which must not enqueue all the others.
+// Attaching a route changes the status of the Gateway. That update must not enqueue all other
+// routes.
 func TestGatewayUpdateEnqueuesOnlyIfAConditionChanges(t *testing.T) {
 	newGateway := func(attachedRoutes int32, listenerCondition string) *gatewayv1.Gateway {
 		listener := gatewayv1.ListenerStatus{AttachedRoutes: attachedRoutes, Conditions: conditions(listenerCondition)}
-		// Some gateways renew the time with every write.
+		// Some gateways update the transition time on every write.
 		listener.Conditions[0].LastTransitionTime = metav1.Unix(int64(attachedRoutes), 0)
 		gateway := &gatewayv1.Gateway{ObjectMeta: metav1.ObjectMeta{ResourceVersion: fmt.Sprint(attachedRoutes)}}
 		gateway.Status.Listeners = []gatewayv1.ListenerStatus{listener}

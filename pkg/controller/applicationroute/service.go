@@ -8,10 +8,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// partialService has the fields of a Service that a route needs. An informer skips the fields that its Go type lacks.
+// partialService contains only the fields of a Service that the controller reads. The informer
+// skips all other fields when it decodes a Service into this type.
 //
-// Every Service is cached, and one can have tens of thousands of ports. As a corev1.Service, even an empty one would take
-// twice as much memory, and each port 88 bytes instead of 4. In return, Services arrive as JSON, not as protobuf.
+// This saves memory, because every Service is cached and a Service can have tens of thousands of
+// ports. An empty corev1.Service is twice as large, and each of its ports takes 88 bytes instead of
+// 4. The drawback is that Services are received as JSON rather than protobuf.
 type partialService struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
@@ -37,7 +39,9 @@ func (s *partialService) DeepCopyObject() runtime.Object {
 }
 
 func (s *partialService) hasPort(port int32) bool {
-	if s.Spec.Type == corev1.ServiceTypeExternalName { // its ports are optional, and mean nothing to Kubernetes
+	// Accept any port for an ExternalName Service. Its ports are optional, and Kubernetes ignores
+	// them.
+	if s.Spec.Type == corev1.ServiceTypeExternalName {
 		return true
 	}
 	return slices.Contains(s.Spec.Ports, partialServicePort{Port: port})

@@ -9,14 +9,17 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// trimMetadata reduces the metadata of an object to its identity. The rest can be as large as a tenant likes, and
-// kubectl apply copies the data of a Secret into an annotation.
+// trimMetadata drops all metadata of o except the identifying fields, such as the name and the UID.
+// A tenant can make the other metadata very large. In addition, "kubectl apply" copies the data of
+// a Secret into an annotation, which must not be cached.
 func trimMetadata(o informer.Object) {
 	m := o.(metav1.ObjectMetaAccessor).GetObjectMeta().(*metav1.ObjectMeta)
 	*m = informer.Identity(m)
 }
 
-// trimMetadataAndSetKind is trimMetadata for a core kind that is cached in a Go type of another name. Triggers then name the kind.
+// trimMetadataAndSetKind returns an informer transform that calls trimMetadata and sets the
+// object's kind to the given core/v1 kind. When the queue reports which object triggered a
+// reconcile, it then shows "Service" rather than the Go type name "partialService".
 func trimMetadataAndSetKind(kind string) func(informer.Object) {
 	return func(o informer.Object) {
 		trimMetadata(o)
@@ -24,12 +27,15 @@ func trimMetadataAndSetKind(kind string) func(informer.Object) {
 	}
 }
 
-// childTrimmer has the transform for HTTPRoutes and ListenerSets.
+// childTrimmer provides the informer transform that drops unneeded fields from HTTPRoutes and
+// ListenerSets before they are cached.
 type childTrimmer struct {
 	metadata *child.Trimmer
 }
 
-// trimChild keeps only the identity of an HTTPRoute or ListenerSet that no ApplicationRoute controls.
+// trimChild trims an HTTPRoute or a ListenerSet before it is cached. If an ApplicationRoute
+// controls the object, only unneeded metadata is dropped. Otherwise, everything is dropped except
+// the identifying metadata, such as the name and the UID.
 func (t childTrimmer) trimChild(o informer.Object) {
 	if ref := metav1.GetControllerOfNoCopy(o); ref != nil && ref.Kind == kind.Kind {
 		t.metadata.TrimMetadata(o)
@@ -43,7 +49,8 @@ func (t childTrimmer) trimChild(o informer.Object) {
 	}
 }
 
-// trimGateway keeps the class of a Gateway, what decides which listeners a route attaches to, and the conditions.
+// trimGateway drops the fields of a Gateway that the controller does not read. It keeps the class
+// name, the conditions, and the listener fields that canAttach needs.
 func trimGateway(o informer.Object) {
 	trimMetadata(o)
 	gateway := o.(*gatewayv1.Gateway)
@@ -63,7 +70,8 @@ func trimGateway(o informer.Object) {
 	gateway.Status = trimmed
 }
 
-// clearTimes clears the transition times, which some gateways renew with every write.
+// clearTimes clears LastTransitionTime in each condition and returns the same slice. Some gateways
+// update this time on every write, which would make an unchanged Gateway look changed.
 func clearTimes(conditions []metav1.Condition) []metav1.Condition {
 	for i := range conditions {
 		conditions[i].LastTransitionTime = metav1.Time{}
