@@ -39,7 +39,9 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: ApplicationRoute exposes Services under hostnames through a Gateway.
+        description: |-
+          ApplicationRoute routes HTTP requests for a set of hostnames from a Gateway to Services in the
+          route's namespace.
         properties:
           apiVersion:
             description: |-
@@ -62,12 +64,16 @@ spec:
             description: ApplicationRouteSpec is the desired state of an ApplicationRoute.
             properties:
               backends:
-                description: backends share the traffic in proportion to their weights.
+                description: |-
+                  backends is the list of Services that receive the requests. Requests are distributed in
+                  proportion to the weights of the backends.
                 items:
-                  description: Backend is one port of one Service in the same namespace.
+                  description: Backend identifies a port of a Service in the route's
+                    namespace.
                   properties:
                     port:
-                      description: port is a port of the Service, not its targetPort.
+                      description: port is the port that the Service exposes. It is
+                        not the Service's targetPort.
                       format: int32
                       maximum: 65535
                       minimum: 1
@@ -84,8 +90,10 @@ spec:
                         rule: self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
                     weight:
                       default: 1
-                      description: weight is this backend's share of the sum of all
-                        weights; 0 sends nothing.
+                      description: |-
+                        weight determines the proportion of requests that this backend receives, which is its weight
+                        divided by the sum of all weights. A backend with weight 0 receives no requests. Defaults to
+                        1.
                       format: int32
                       maximum: 1000000
                       minimum: 0
@@ -105,11 +113,12 @@ spec:
                 - message: at least one backend needs a weight above 0
                   rule: self.exists(b, !has(b.weight) || b.weight > 0)
               gateway:
-                description: gateway to attach to; the controller's --default-gateway
-                  when left out.
+                description: |-
+                  gateway is the Gateway that the route attaches to. Defaults to the Gateway in the
+                  controller's --default-gateway flag.
                 properties:
                   name:
-                    description: name of the Gateway.
+                    description: name is the name of the Gateway.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -118,8 +127,8 @@ spec:
                         digits, ''-'' and ''.'''
                       rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                   namespace:
-                    description: namespace of the Gateway; the route's own when left
-                      out.
+                    description: namespace is the namespace of the Gateway. Defaults
+                      to the namespace of the route.
                     maxLength: 63
                     type: string
                     x-kubernetes-validations:
@@ -128,9 +137,9 @@ spec:
                       rule: self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$')
                   sectionName:
                     description: |-
-                      sectionName is the name of the one listener of the Gateway to attach to;
-                      every listener that admits the route when left out. Name an HTTPS listener
-                      to serve only HTTPS, with that listener's certificate.
+                      sectionName is the name of the Gateway listener that the route attaches to. If not specified,
+                      the route attaches to every listener that allows it. To serve only HTTPS, specify an HTTPS
+                      listener. The certificate of that listener is then used.
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
@@ -141,8 +150,10 @@ spec:
                 - name
                 type: object
               hostnames:
-                description: hostnames that the route serves; a leading "*." matches
-                  one label or more.
+                description: |-
+                  hostnames is the list of hostnames that the route serves. A hostname can start with the
+                  wildcard "*.", which matches one or more DNS labels. For example, "*.example.com" matches
+                  "a.example.com" and "a.b.example.com".
                 items:
                   maxLength: 253
                   minLength: 1
@@ -159,8 +170,9 @@ spec:
                 x-kubernetes-list-type: set
               timeout:
                 description: |-
-                  timeout bounds one request, from 1ms to 24h, in whole milliseconds; the
-                  gateway's own default when left out. Not every gateway supports timeouts.
+                  timeout is the maximum duration of a request. Must be between 1ms and 24h, in whole
+                  milliseconds. If not specified, the gateway's default timeout applies. Not all gateways
+                  support timeouts.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -170,10 +182,12 @@ spec:
                     && duration(self) >= duration('1ms') && duration(self) <= duration('24h')
               tlsSecret:
                 description: |-
-                  tlsSecret names a Secret of type kubernetes.io/tls in the same namespace;
-                  with it, the hostnames are served by HTTPS on port 443, and not by HTTP.
-                  It needs a gateway that supports ListenerSets. On others, name an HTTPS
-                  listener in gateway.sectionName instead.
+                  tlsSecret is the name of a Secret of type kubernetes.io/tls in the same namespace. If
+                  specified, the hostnames are served over HTTPS on port 443, and not over HTTP.
+
+                  This field requires a gateway that supports ListenerSets. With other gateways, set
+                  gateway.sectionName to the name of an HTTPS listener instead. The two fields are mutually
+                  exclusive.
                 maxLength: 253
                 type: string
                 x-kubernetes-validations:
@@ -194,15 +208,22 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: ApplicationRouteStatus is what the controller has observed.
+            description: ApplicationRouteStatus is the most recently observed status
+              of an ApplicationRoute.
             properties:
               conditions:
                 description: |-
-                  conditions say whether the route is ready. Ready is the one to wait for:
-                  the gateway has accepted what the spec asks for. While it is False,
-                  Progressing says that this only needs time, and Degraded and Stalled that a
-                  user has to intervene. DependenciesReady says whether the Gateway, Services
-                  and ports that the spec refers to exist, and with --tls-secrets the Secret.
+                  conditions describe the current state of the route.
+
+                  Ready is True when the gateway has accepted the current spec. Use this condition to wait for
+                  a route.
+
+                  Progressing is True when the route is expected to become ready without intervention.
+
+                  Degraded and Stalled are True when the route cannot become ready until a user intervenes.
+
+                  DependenciesReady is True when the Gateway, the Services and the ports that the spec refers
+                  to exist. If the controller runs with --tls-secrets, the Secret must exist too.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -267,9 +288,9 @@ spec:
                 x-kubernetes-list-type: map
               observedGeneration:
                 description: |-
-                  observedGeneration is the metadata.generation that the rest of the status
-                  was computed from. If it is lower than the current one, the status describes
-                  an older spec. It is -1 until the first reconcile.
+                  observedGeneration is the metadata.generation from which this status was computed. If it is
+                  lower than metadata.generation, the status describes an older spec. It is -1 until the
+                  controller first reconciles the route.
                 format: int64
                 type: integer
             type: object

@@ -46,9 +46,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          WebApp runs one stateless web application: a Deployment and a Service of the
-          same name in the same namespace, both owned by it. Permission to create a
-          WebApp is as powerful as permission to create a Deployment.
+          WebApp runs a stateless web application. The controller creates a Deployment and a Service with
+          the same name and namespace as the WebApp, and the WebApp owns both. Permission to create a
+          WebApp is equivalent to permission to create a Deployment.
         properties:
           apiVersion:
             description: |-
@@ -71,22 +71,27 @@ spec:
             description: |-
               WebAppSpec is the desired state of a WebApp.
 
-              image, port and configRef are shorthands that are added to the first container
-              of template: as its image, its port named "http" and its first envFrom entry.
-              They never override the template: a contradiction is rejected. Without a
-              template, the pod has one container, named "app".
+              The fields image, port and configRef are shorthands for settings of the first container in
+              template. They set its image, its port named "http" and its first envFrom entry. They never
+              override the template. If a shorthand contradicts the template, the WebApp is rejected. If
+              template is not specified, the pod has a single container named "app".
 
-              Unless a container has a readiness probe, the first one gets a TCP probe on the
-              port that the Service's first TCP port targets. Each container that the Service
-              targets gets a preStop hook that sleeps for 5 seconds, unless it has one or the
-              grace period is no longer than that.
+              If no container has a readiness probe, the first container gets a TCP readiness probe. The probe
+              checks the targetPort of the Service's first TCP port.
+
+              Each container that receives traffic from the Service gets a preStop hook that sleeps for 5
+              seconds. The hook is not added if the container already has a preStop hook, or if the pod's
+              terminationGracePeriodSeconds is 5 or less.
             properties:
               configRef:
                 description: |-
-                  configRef names a ConfigMap in the same namespace whose keys become the
-                  first container's environment. A change to its content rolls the pods. While
-                  it is missing, DependenciesReady is False and the Deployment is not created.
-                  An existing one is still scaled, but keeps its pod template.
+                  configRef is the name of a ConfigMap in the same namespace. The keys of the ConfigMap become
+                  environment variables of the first container. Changing the content of the ConfigMap triggers
+                  a rollout.
+
+                  While the ConfigMap does not exist, the DependenciesReady condition is False and no
+                  Deployment is created. An existing Deployment is still scaled, but its pod template is not
+                  updated.
                 maxLength: 253
                 type: string
                 x-kubernetes-validations:
@@ -96,9 +101,10 @@ spec:
               drainTimeout:
                 default: 30s
                 description: |-
-                  drainTimeout bounds how long a deletion waits for the pods to terminate, from
-                  0s (do not wait) to 24h. After that the WebApp is deleted, drained or not. It
-                  does not extend the pods' terminationGracePeriodSeconds.
+                  drainTimeout is the maximum time to wait for the pods to terminate when the WebApp is
+                  deleted. After this time, the WebApp is removed even if pods are still running. It does not
+                  extend the terminationGracePeriodSeconds of the pods. Must be between 0s (do not wait) and
+                  24h. Defaults to 30s.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -108,8 +114,8 @@ spec:
                     && duration(self) <= duration('24h')
               image:
                 description: |-
-                  image is the image of the first container, by tag or by digest. It is
-                  required unless the template sets it.
+                  image is the image of the first container, with a tag or a digest. It is required unless the
+                  first container in template specifies an image.
                 maxLength: 512
                 minLength: 1
                 type: string
@@ -118,45 +124,53 @@ spec:
                   rule: '!self.matches(''\\s'')'
               minReadySeconds:
                 description: |-
-                  minReadySeconds is how long a new pod must be ready, without a crash, before it
-                  counts as available, as in a Deployment. It defaults to 0.
+                  minReadySeconds is the minimum number of seconds for which a new pod must be ready, without
+                  any of its containers crashing, to be considered available. It is copied to the Deployment.
+                  Defaults to 0.
                 format: int32
                 maximum: 2147483647
                 minimum: 0
                 type: integer
               port:
                 description: |-
-                  port is the TCP port that the first container listens on. Unless ports is
-                  set, it is also the port of the Service. It defaults to that container's port
-                  named "http", then to its first TCP port, then to 8080. A targetPort "http"
-                  that no container declares means this port.
+                  port is the TCP port that the first container listens on. If ports is not specified, it is
+                  also the port of the Service.
+
+                  Defaults to the first container's port named "http". If there is no such port, it defaults to
+                  the container's first TCP port, or to 8080 if the container declares no TCP port.
+
+                  In ports, the targetPort "http" refers to this port, unless a container declares a port with
+                  that name.
                 format: int32
                 maximum: 65535
                 minimum: 1
                 type: integer
               ports:
                 description: |-
-                  ports are the ports of the Service. By default it has one, named "http",
-                  which exposes port.
+                  ports is the list of ports that the Service exposes. Defaults to a single port named "http"
+                  that exposes spec.port.
                 items:
-                  description: ServicePort is one port of a WebApp's Service.
+                  description: ServicePort describes a port that a WebApp's Service
+                    exposes.
                   properties:
                     appProtocol:
                       description: |-
-                        appProtocol tells gateways and meshes the application protocol, for example
-                        kubernetes.io/h2c.
+                        appProtocol is the application protocol of this port, for example kubernetes.io/h2c. It is a
+                        hint for gateways and service meshes.
                       maxLength: 316
                       type: string
                     name:
-                      description: name is a DNS label. It is required if there are
-                        several ports.
+                      description: |-
+                        name is the name of this port within the Service. It must be a DNS label. If the Service has
+                        more than one port, each port must have a unique name.
                       maxLength: 63
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     nodePort:
                       description: |-
-                        nodePort is the port on each node, if the Service's type is NodePort or
-                        LoadBalancer. As in a Service, one is allocated if it is omitted.
+                        nodePort is the port on each node on which the Service is exposed. It can be set only if the
+                        Service's type is NodePort or LoadBalancer. If not specified, a port is allocated
+                        automatically for these types.
                       format: int32
                       maximum: 65535
                       minimum: 1
@@ -169,7 +183,9 @@ spec:
                       type: integer
                     protocol:
                       default: TCP
-                      description: protocol is TCP (the default), UDP or SCTP.
+                      description: |-
+                        protocol is the IP protocol of this port. Valid values are TCP, UDP and SCTP. Defaults to
+                        TCP.
                       enum:
                       - TCP
                       - UDP
@@ -180,8 +196,8 @@ spec:
                       - type: integer
                       - type: string
                       description: |-
-                        targetPort is the number or the name of a port of the pod. As in a Service,
-                        it defaults to the number that clients connect to.
+                        targetPort is the number or the name of the pod's port that receives the traffic. Defaults to
+                        the value of the port field in this entry.
                       maxLength: 15
                       maximum: 65535
                       minimum: 1
@@ -201,28 +217,32 @@ spec:
                     has(q.name) && q.name == p.name))
               progressDeadlineSeconds:
                 description: |-
-                  progressDeadlineSeconds is how long a rollout may make no progress before it is
-                  reported as failed, as in a Deployment. It defaults to 600.
+                  progressDeadlineSeconds is the maximum number of seconds that a rollout can go without making
+                  progress before it is reported as failed. It is copied to the Deployment, and must be greater
+                  than minReadySeconds. Defaults to 600.
                 format: int32
                 maximum: 2147483647
                 minimum: 1
                 type: integer
               replicas:
                 description: |-
-                  replicas is the number of pods. If it is omitted, the Deployment keeps its
-                  current number (1 when new), so that a HorizontalPodAutoscaler can target the
-                  Deployment. An autoscaler that targets the WebApp needs it to be set.
+                  replicas is the desired number of pods. If not specified, a new Deployment starts with 1 pod
+                  and an existing Deployment keeps its current number of pods. Leave this field unset if a
+                  HorizontalPodAutoscaler targets the Deployment. Set it if a HorizontalPodAutoscaler targets
+                  the WebApp.
                 format: int32
                 maximum: 2147483647
                 minimum: 0
                 type: integer
               service:
-                description: service has further settings of the Service.
+                description: service specifies the type, labels and annotations of
+                  the Service.
                 properties:
                   annotations:
                     additionalProperties:
                       type: string
-                    description: annotations are added to those of the Service.
+                    description: annotations are additional annotations to set on
+                      the Service.
                     maxProperties: 128
                     type: object
                     x-kubernetes-validations:
@@ -232,7 +252,7 @@ spec:
                   labels:
                     additionalProperties:
                       type: string
-                    description: labels are added to those of the Service.
+                    description: labels are additional labels to set on the Service.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
@@ -240,8 +260,9 @@ spec:
                         and those of steadwatch.tejo.dev: remove them'
                       rule: self.all(key, key != 'platform.tejo.dev/webapp' && !key.startsWith('steadwatch.tejo.dev/'))
                   type:
-                    description: type is ClusterIP (the default), NodePort or LoadBalancer,
-                      as in a Service.
+                    description: |-
+                      type determines how the Service is exposed. Valid values are ClusterIP, NodePort and
+                      LoadBalancer. Defaults to ClusterIP.
                     enum:
                     - ClusterIP
                     - NodePort
@@ -249,8 +270,8 @@ spec:
                     type: string
                 type: object
               strategy:
-                description: strategy says how old pods are replaced by new ones,
-                  as in a Deployment.
+                description: strategy is the Deployment strategy that is used to replace
+                  existing pods with new pods.
                 properties:
                   rollingUpdate:
                     description: |-
@@ -312,14 +333,16 @@ spec:
                   rule: self.?type.orValue('') != 'Recreate' || !has(self.rollingUpdate)
               template:
                 description: |-
-                  template describes the pods, as in a Deployment. For its fields, see
-                  "kubectl explain deployment.spec.template". Of its metadata, only labels and
+                  template describes the pods that will be created. It has the same fields as the template of a
+                  Deployment (see "kubectl explain deployment.spec.template"). In its metadata, only labels and
                   annotations are used.
 
-                  Every ConfigMap that it refers to is treated like configRef, except that an
-                  optional one may be missing. Secrets are not read, so a change to one does not
-                  roll the pods. If the API server rejects the resulting Deployment, the status
-                  says why and the running Deployment stays as it is.
+                  Changing a ConfigMap that the template refers to triggers a rollout. A missing ConfigMap has
+                  the same effect as a missing configRef, unless the reference is marked as optional. Changing
+                  a Secret does not trigger a rollout, because the controller does not read Secrets.
+
+                  If the API server rejects the resulting Deployment, the existing Deployment stays unchanged
+                  and the Ready condition reports the error.
                 properties:
                   metadata:
                     properties:
@@ -3892,14 +3915,20 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: WebAppStatus is what the controller has observed.
+            description: WebAppStatus is the most recently observed status of a WebApp.
             properties:
               conditions:
                 description: |-
-                  conditions say whether the WebApp is ready. Ready is the one to wait for:
-                  all pods run what the spec asks for. While it is False, Progressing says that
-                  this only needs time, and Degraded and Stalled that it needs intervention.
-                  DependenciesReady says whether all required ConfigMaps exist.
+                  conditions describe the current state of the WebApp.
+
+                  Ready is True when all pods are up to date and available. Use this condition to wait for a
+                  WebApp.
+
+                  Progressing is True when the WebApp is expected to become ready without intervention.
+
+                  Degraded and Stalled are True when the WebApp cannot become ready until a user intervenes.
+
+                  DependenciesReady is True when all required ConfigMaps exist.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -3964,15 +3993,15 @@ spec:
                 x-kubernetes-list-type: map
               image:
                 description: |-
-                  image is the image of the first container, whether spec.image or the template
-                  names it. While Ready is False, pods may still run an earlier one.
+                  image is the desired image of the first container, from spec.image or from the template.
+                  While the Ready condition is False, pods might still run an earlier image.
                 type: string
               observedGeneration:
                 description: |-
-                  observedGeneration is the metadata.generation that the rest of the status
-                  was computed from. If it is lower than the current one, the status describes
-                  an older spec. It is -1 until the first reconcile, so that Helm and Flux do not
-                  take a new WebApp for ready.
+                  observedGeneration is the metadata.generation from which this status was computed. If it is
+                  lower than metadata.generation, the status describes an older spec. It is -1 until the
+                  controller first reconciles the WebApp, so that Helm and Flux do not consider a new WebApp
+                  ready.
                 format: int64
                 type: integer
               readyReplicas:
@@ -3982,15 +4011,17 @@ spec:
                 minimum: 0
                 type: integer
               replicas:
-                description: replicas is the number of pods that the Deployment has,
-                  of any age.
+                description: |-
+                  replicas is the total number of pods in the Deployment, including pods that run an older
+                  template.
                 format: int32
                 maximum: 2147483647
                 minimum: 0
                 type: integer
               selector:
-                description: selector matches the pods, in the form that the scale
-                  subresource needs.
+                description: |-
+                  selector is the label selector for the pods, in string form. It is used by the scale
+                  subresource.
                 type: string
               updatedReplicas:
                 description: updatedReplicas is the number of pods that run the current

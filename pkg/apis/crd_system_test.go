@@ -1,5 +1,5 @@
-// Package apis_test checks what the API server admits with the CRDs. What it admits must decode, and a rejection must
-// name the field or say how to fix it.
+// Package apis_test checks which objects the API server accepts with the CRDs installed. Every
+// accepted object must be decodable, and every rejection must name the field or explain the fix.
 package apis_test
 
 import (
@@ -247,7 +247,8 @@ func TestApplicationRouteSchema(t *testing.T) {
 	})
 }
 
-// runSchemaCases creates an object for each case, in a namespace of its own. One that is admitted must decode into T.
+// runSchemaCases creates an object for each case in a separate namespace. Every accepted object
+// must decode into T.
 func runSchemaCases[T any](t *testing.T, kind schema.GroupVersionKind, minimalSpec string, cases map[string]schemaCase) {
 	control := withCRDs(t)
 	client := kubernetes.NewForConfigOrDie(control.Config()).CoreV1().RESTClient()

@@ -28,8 +28,9 @@ func readCRD(t *testing.T, file string) []byte {
 	return manifest
 }
 
-// The known fields are checked by a CEL rule, which gives a better message than a pattern, but which informertest cannot
-// evaluate. TestWebAppSchema and TestApplicationRouteSchema try those rules on an API server.
+// The fields in known are validated by a CEL rule, which gives a better message than a pattern.
+// informertest cannot evaluate CEL, so TestWebAppSchema and TestApplicationRouteSchema test those
+// rules on an API server.
 func TestCRDsAdmitOnlyWhatDecodes(t *testing.T) {
 	for _, test := range []struct {
 		file   string

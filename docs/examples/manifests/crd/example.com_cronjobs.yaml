@@ -17,8 +17,8 @@ spec:
   - name: v1
     schema:
       openAPIV3Schema:
-        description: CronJob creates a Job at a fixed interval. It does not catch
-          up on missed slots.
+        description: CronJob creates a Job at a fixed interval. If a scheduled time
+          is missed, that Job is skipped.
         properties:
           apiVersion:
             description: |-
@@ -41,12 +41,14 @@ spec:
             description: CronJobSpec is the desired state of a CronJob.
             properties:
               every:
-                description: every is the interval, such as 10m. It is not validated,
-                  so that the example can show a terminal error.
+                description: |-
+                  every is the interval between Jobs, such as 10m. It must be at least 1s. The schema does not
+                  validate it, so that the example can demonstrate a terminal error.
                 type: string
               history:
                 default: 3
-                description: history is the number of finished Jobs to keep.
+                description: history is the number of finished Jobs to keep. Defaults
+                  to 3.
                 format: int32
                 minimum: 1
                 type: integer
@@ -61,8 +63,8 @@ spec:
                 format: int32
                 type: integer
               lastSlot:
-                description: lastSlot is the Unix time for which the latest Job was
-                  scheduled.
+                description: lastSlot is the time for which the most recent Job was
+                  scheduled, in Unix seconds.
                 format: int64
                 type: integer
             type: object

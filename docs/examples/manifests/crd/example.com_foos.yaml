@@ -40,12 +40,12 @@ spec:
             description: FooSpec is the desired state of a Foo.
             properties:
               deploymentName:
-                description: deploymentName names the Deployment. Changing it replaces
-                  the Deployment.
+                description: deploymentName is the name of the Deployment. Changing
+                  it replaces the Deployment.
                 minLength: 1
                 type: string
               replicas:
-                description: replicas is the number of pods.
+                description: replicas is the desired number of pods.
                 format: int32
                 minimum: 0
                 type: integer
@@ -57,7 +57,8 @@ spec:
             description: FooStatus is the observed state of a Foo.
             properties:
               availableReplicas:
-                description: availableReplicas is that of the Deployment.
+                description: availableReplicas is the number of available pods in
+                  the Deployment.
                 format: int32
                 type: integer
             type: object

@@ -17,8 +17,9 @@ spec:
   - name: v1
     schema:
       openAPIV3Schema:
-        description: Tenant has a ResourceQuota in each of its namespaces, and an
-          account in an external billing system.
+        description: |-
+          Tenant represents a customer. The controller creates a ResourceQuota in each of
+          the Tenant's namespaces, and opens an account in an external billing system.
         properties:
           apiVersion:
             description: |-
@@ -41,12 +42,14 @@ spec:
             description: TenantSpec is the desired state of a Tenant.
             properties:
               namespaces:
-                description: namespaces get a ResourceQuota each. They must exist.
+                description: |-
+                  namespaces is the list of namespaces in which to create a ResourceQuota. The namespaces must
+                  already exist.
                 items:
                   type: string
                 type: array
               pods:
-                description: pods limits the number of pods in each namespace.
+                description: pods is the maximum number of pods in each namespace.
                 format: int64
                 minimum: 0
                 type: integer
@@ -60,8 +63,9 @@ spec:
             description: TenantStatus is the observed state of a Tenant.
             properties:
               conditions:
-                description: conditions include Ready, which is True when the quotas
-                  and the account exist.
+                description: |-
+                  conditions describe the current state of the Tenant. Ready is True when the ResourceQuotas
+                  and the billing account exist.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -1,14 +1,17 @@
-// Package v1alpha1 is the API of ApplicationRoutes: networking.tejo.dev/v1alpha1.
+// Package v1alpha1 defines the ApplicationRoute API, networking.tejo.dev/v1alpha1.
 //
-// Read and write them with the clientset and the listers in pkg/generated. Those and the CRD are generated from types.go,
-// so run "make generate" after a change. The comments of the fields become the text of kubectl explain.
+// Use the clientset and the listers in pkg/generated to read and write ApplicationRoutes. That code
+// and the CRD are generated from types.go, so run "make generate" after changing the file. The
+// comments on the types and fields become the output of "kubectl explain".
 //
 // # Limits
 //
-// The schema rejects what the Go types cannot decode, but an older schema may have admitted such an object. The informers
-// of pkg/informer skip and report it, while those of client-go fail to list.
+// The CRD's schema rejects objects that cannot be decoded into the Go types, but such an object
+// might have been stored under an older schema. The informers in pkg/informer skip and report the
+// object. The informers in client-go fail to list the whole resource.
 //
-// v1alpha1 may change incompatibly. The types and reasons of conditions are part of the API, their messages are not.
+// This is an alpha API, so it can change incompatibly. Condition types and reasons are part of the
+// API. Condition messages are not part of the API.
 //
 // +k8s:deepcopy-gen=package
 // +kubebuilder:object:generate=true

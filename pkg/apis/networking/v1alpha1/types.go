@@ -2,7 +2,8 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// ApplicationRoute exposes Services under hostnames through a Gateway.
+// ApplicationRoute routes HTTP requests for a set of hostnames from a Gateway to Services in the
+// route's namespace.
 //
 // +genclient
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
@@ -30,7 +31,9 @@ type ApplicationRoute struct {
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.tlsSecret) || size(self.tlsSecret) == 0 || !has(self.gateway) || !has(self.gateway.sectionName)",fieldPath=".tlsSecret",message="tlsSecret and gateway.sectionName are mutually exclusive: a listener of the Gateway has its own certificate, so remove one of them"
 type ApplicationRouteSpec struct {
-	// hostnames that the route serves; a leading "*." matches one label or more.
+	// hostnames is the list of hostnames that the route serves. A hostname can start with the
+	// wildcard "*.", which matches one or more DNS labels. For example, "*.example.com" matches
+	// "a.example.com" and "a.b.example.com".
 	//
 	// +required
 	// +listType=set
@@ -42,7 +45,8 @@ type ApplicationRouteSpec struct {
 	// +kubebuilder:validation:items:XValidation:rule="!self.matches('^[0-9]+[.][0-9]+[.][0-9]+[.][0-9]+$')",message="a hostname must not be an IP address"
 	Hostnames []string `json:"hostnames"`
 
-	// backends share the traffic in proportion to their weights.
+	// backends is the list of Services that receive the requests. Requests are distributed in
+	// proportion to the weights of the backends.
 	//
 	// +required
 	// +listType=map
@@ -53,18 +57,21 @@ type ApplicationRouteSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.exists(b, !has(b.weight) || b.weight > 0)",message="at least one backend needs a weight above 0"
 	Backends []Backend `json:"backends"`
 
-	// tlsSecret names a Secret of type kubernetes.io/tls in the same namespace;
-	// with it, the hostnames are served by HTTPS on port 443, and not by HTTP.
-	// It needs a gateway that supports ListenerSets. On others, name an HTTPS
-	// listener in gateway.sectionName instead.
+	// tlsSecret is the name of a Secret of type kubernetes.io/tls in the same namespace. If
+	// specified, the hostnames are served over HTTPS on port 443, and not over HTTP.
+	//
+	// This field requires a gateway that supports ListenerSets. With other gateways, set
+	// gateway.sectionName to the name of an HTTPS listener instead. The two fields are mutually
+	// exclusive.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="tlsSecret must be the name of a Secret in the same namespace: lower-case letters, digits, '-' and '.'"
 	TLSSecret string `json:"tlsSecret,omitempty"`
 
-	// timeout bounds one request, from 1ms to 24h, in whole milliseconds; the
-	// gateway's own default when left out. Not every gateway supports timeouts.
+	// timeout is the maximum duration of a request. Must be between 1ms and 24h, in whole
+	// milliseconds. If not specified, the gateway's default timeout applies. Not all gateways
+	// support timeouts.
 	//
 	// +optional
 	// +kubebuilder:validation:Type=string
@@ -72,13 +79,14 @@ type ApplicationRouteSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,4}h|[0-9]{1,6}m|[0-9]{1,8}(s|ms))+$') && duration(self) >= duration('1ms') && duration(self) <= duration('24h')",message="timeout must be a duration with a unit, from 1ms to 24h, such as 500ms, 2s or 1m30s (days and fractions are not possible)"
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 
-	// gateway to attach to; the controller's --default-gateway when left out.
+	// gateway is the Gateway that the route attaches to. Defaults to the Gateway in the
+	// controller's --default-gateway flag.
 	//
 	// +optional
 	Gateway *GatewayReference `json:"gateway,omitempty"`
 }
 
-// Backend is one port of one Service in the same namespace.
+// Backend identifies a port of a Service in the route's namespace.
 type Backend struct {
 	// service is the name of the Service.
 	//
@@ -88,14 +96,16 @@ type Backend struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",message="service must be the name of a Service in the same namespace: lower-case letters, digits and '-', starting with a letter"
 	Service string `json:"service"`
 
-	// port is a port of the Service, not its targetPort.
+	// port is the port that the Service exposes. It is not the Service's targetPort.
 	//
 	// +required
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port"`
 
-	// weight is this backend's share of the sum of all weights; 0 sends nothing.
+	// weight determines the proportion of requests that this backend receives, which is its weight
+	// divided by the sum of all weights. A backend with weight 0 receives no requests. Defaults to
+	// 1.
 	//
 	// +optional
 	// +default=1
@@ -105,9 +115,9 @@ type Backend struct {
 	Weight *int32 `json:"weight,omitempty"`
 }
 
-// GatewayReference names a Gateway.
+// GatewayReference identifies a Gateway and, optionally, one of its listeners.
 type GatewayReference struct {
-	// name of the Gateway.
+	// name is the name of the Gateway.
 	//
 	// +required
 	// +kubebuilder:validation:MinLength=1
@@ -115,16 +125,16 @@ type GatewayReference struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="name must be the name of a Gateway: lower-case letters, digits, '-' and '.'"
 	Name string `json:"name"`
 
-	// namespace of the Gateway; the route's own when left out.
+	// namespace is the namespace of the Gateway. Defaults to the namespace of the route.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$')",message="namespace must be the name of a namespace: lower-case letters, digits and '-'"
 	Namespace string `json:"namespace,omitempty"`
 
-	// sectionName is the name of the one listener of the Gateway to attach to;
-	// every listener that admits the route when left out. Name an HTTPS listener
-	// to serve only HTTPS, with that listener's certificate.
+	// sectionName is the name of the Gateway listener that the route attaches to. If not specified,
+	// the route attaches to every listener that allows it. To serve only HTTPS, specify an HTTPS
+	// listener. The certificate of that listener is then used.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
@@ -132,20 +142,26 @@ type GatewayReference struct {
 	SectionName string `json:"sectionName,omitempty"`
 }
 
-// ApplicationRouteStatus is what the controller has observed.
+// ApplicationRouteStatus is the most recently observed status of an ApplicationRoute.
 type ApplicationRouteStatus struct {
-	// observedGeneration is the metadata.generation that the rest of the status
-	// was computed from. If it is lower than the current one, the status describes
-	// an older spec. It is -1 until the first reconcile.
+	// observedGeneration is the metadata.generation from which this status was computed. If it is
+	// lower than metadata.generation, the status describes an older spec. It is -1 until the
+	// controller first reconciles the route.
 	//
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// conditions say whether the route is ready. Ready is the one to wait for:
-	// the gateway has accepted what the spec asks for. While it is False,
-	// Progressing says that this only needs time, and Degraded and Stalled that a
-	// user has to intervene. DependenciesReady says whether the Gateway, Services
-	// and ports that the spec refers to exist, and with --tls-secrets the Secret.
+	// conditions describe the current state of the route.
+	//
+	// Ready is True when the gateway has accepted the current spec. Use this condition to wait for
+	// a route.
+	//
+	// Progressing is True when the route is expected to become ready without intervention.
+	//
+	// Degraded and Stalled are True when the route cannot become ready until a user intervenes.
+	//
+	// DependenciesReady is True when the Gateway, the Services and the ports that the spec refers
+	// to exist. If the controller runs with --tls-secrets, the Secret must exist too.
 	//
 	// +optional
 	// +listType=map

@@ -9,11 +9,11 @@ import (
 // SchemeGroupVersion is the group and version of every type in this package.
 var SchemeGroupVersion = schema.GroupVersion{Group: "platform.tejo.dev", Version: "v1alpha1"}
 
-// AddToScheme registers this package's types; the generated clientset calls it.
+// AddToScheme adds the types in this package to a scheme. The generated clientset calls it.
 var AddToScheme = (&runtime.SchemeBuilder{addKnownTypes}).AddToScheme
 
-// Resource qualifies a resource name with this package's group; the generated
-// listers need it for their NotFound errors.
+// Resource takes an unqualified resource name and returns a GroupResource in this package's group.
+// The generated listers use it in their NotFound errors.
 func Resource(resource string) schema.GroupResource {
 	return SchemeGroupVersion.WithResource(resource).GroupResource()
 }

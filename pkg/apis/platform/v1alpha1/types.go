@@ -7,13 +7,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Finalizer holds a deleted WebApp until its pods have been drained, for at most
-// spec.drainTimeout.
+// Finalizer is the finalizer that the controller adds to every WebApp. It delays the deletion of
+// the WebApp until its pods have terminated or spec.drainTimeout has passed.
 const Finalizer = "platform.tejo.dev/drain"
 
-// WebApp runs one stateless web application: a Deployment and a Service of the
-// same name in the same namespace, both owned by it. Permission to create a
-// WebApp is as powerful as permission to create a Deployment.
+// WebApp runs a stateless web application. The controller creates a Deployment and a Service with
+// the same name and namespace as the WebApp, and the WebApp owns both. Permission to create a
+// WebApp is equivalent to permission to create a Deployment.
 //
 // +genclient
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
@@ -44,15 +44,17 @@ type WebApp struct {
 
 // WebAppSpec is the desired state of a WebApp.
 //
-// image, port and configRef are shorthands that are added to the first container
-// of template: as its image, its port named "http" and its first envFrom entry.
-// They never override the template: a contradiction is rejected. Without a
-// template, the pod has one container, named "app".
+// The fields image, port and configRef are shorthands for settings of the first container in
+// template. They set its image, its port named "http" and its first envFrom entry. They never
+// override the template. If a shorthand contradicts the template, the WebApp is rejected. If
+// template is not specified, the pod has a single container named "app".
 //
-// Unless a container has a readiness probe, the first one gets a TCP probe on the
-// port that the Service's first TCP port targets. Each container that the Service
-// targets gets a preStop hook that sleeps for 5 seconds, unless it has one or the
-// grace period is no longer than that.
+// If no container has a readiness probe, the first container gets a TCP readiness probe. The probe
+// checks the targetPort of the Service's first TCP port.
+//
+// Each container that receives traffic from the Service gets a preStop hook that sleeps for 5
+// seconds. The hook is not added if the container already has a preStop hook, or if the pod's
+// terminationGracePeriodSeconds is 5 or less.
 //
 // +kubebuilder:validation:XValidation:rule="has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(\"\") != \"\"",fieldPath=".image",reason="FieldValueRequired",message="set spec.image or spec.template.spec.containers[0].image"
 // +kubebuilder:validation:XValidation:rule="!has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(self.image) == self.image",fieldPath=".image",message="contradicts spec.template.spec.containers[0].image: remove one of the two"
@@ -60,8 +62,8 @@ type WebApp struct {
 // +kubebuilder:validation:XValidation:rule="self.?service.?type.orValue('ClusterIP') != 'ClusterIP' || !has(self.ports) || self.ports.all(p, !has(p.nodePort))",fieldPath=".ports",message="nodePort needs spec.service.type NodePort or LoadBalancer: set that, or remove nodePort"
 // +kubebuilder:validation:XValidation:rule="self.?progressDeadlineSeconds.orValue(600) > self.?minReadySeconds.orValue(0)",fieldPath=".progressDeadlineSeconds",message="progressDeadlineSeconds, which defaults to 600, must be greater than minReadySeconds"
 type WebAppSpec struct {
-	// image is the image of the first container, by tag or by digest. It is
-	// required unless the template sets it.
+	// image is the image of the first container, with a tag or a digest. It is required unless the
+	// first container in template specifies an image.
 	//
 	// +optional
 	// +kubebuilder:validation:MinLength=1
@@ -69,37 +71,45 @@ type WebAppSpec struct {
 	// +kubebuilder:validation:XValidation:rule="!self.matches('\\\\s')",message="image must not contain white space"
 	Image string `json:"image,omitempty"`
 
-	// replicas is the number of pods. If it is omitted, the Deployment keeps its
-	// current number (1 when new), so that a HorizontalPodAutoscaler can target the
-	// Deployment. An autoscaler that targets the WebApp needs it to be set.
+	// replicas is the desired number of pods. If not specified, a new Deployment starts with 1 pod
+	// and an existing Deployment keeps its current number of pods. Leave this field unset if a
+	// HorizontalPodAutoscaler targets the Deployment. Set it if a HorizontalPodAutoscaler targets
+	// the WebApp.
 	//
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=2147483647
 	Replicas *int32 `json:"replicas,omitempty"`
 
-	// configRef names a ConfigMap in the same namespace whose keys become the
-	// first container's environment. A change to its content rolls the pods. While
-	// it is missing, DependenciesReady is False and the Deployment is not created.
-	// An existing one is still scaled, but keeps its pod template.
+	// configRef is the name of a ConfigMap in the same namespace. The keys of the ConfigMap become
+	// environment variables of the first container. Changing the content of the ConfigMap triggers
+	// a rollout.
+	//
+	// While the ConfigMap does not exist, the DependenciesReady condition is False and no
+	// Deployment is created. An existing Deployment is still scaled, but its pod template is not
+	// updated.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="configRef must be the name of a ConfigMap in the same namespace: lower-case letters, digits, '-' and '.'"
 	ConfigRef string `json:"configRef,omitempty"`
 
-	// port is the TCP port that the first container listens on. Unless ports is
-	// set, it is also the port of the Service. It defaults to that container's port
-	// named "http", then to its first TCP port, then to 8080. A targetPort "http"
-	// that no container declares means this port.
+	// port is the TCP port that the first container listens on. If ports is not specified, it is
+	// also the port of the Service.
+	//
+	// Defaults to the first container's port named "http". If there is no such port, it defaults to
+	// the container's first TCP port, or to 8080 if the container declares no TCP port.
+	//
+	// In ports, the targetPort "http" refers to this port, unless a container declares a port with
+	// that name.
 	//
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port,omitempty"`
 
-	// ports are the ports of the Service. By default it has one, named "http",
-	// which exposes port.
+	// ports is the list of ports that the Service exposes. Defaults to a single port named "http"
+	// that exposes spec.port.
 	//
 	// +optional
 	// +listType=map
@@ -109,48 +119,53 @@ type WebAppSpec struct {
 	// +kubebuilder:validation:XValidation:rule="size(self) == 1 || self.all(p, has(p.name) && self.exists_one(q, has(q.name) && q.name == p.name))",message="each of several ports needs a unique name"
 	Ports []ServicePort `json:"ports,omitempty"`
 
-	// service has further settings of the Service.
+	// service specifies the type, labels and annotations of the Service.
 	//
 	// +optional
 	Service *Service `json:"service,omitempty"`
 
-	// strategy says how old pods are replaced by new ones, as in a Deployment.
+	// strategy is the Deployment strategy that is used to replace existing pods with new pods.
 	//
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self.?type.orValue('') != 'Recreate' || !has(self.rollingUpdate)",fieldPath=".rollingUpdate",message="rollingUpdate does not apply to the type Recreate: remove one of the two"
 	Strategy *appsv1.DeploymentStrategy `json:"strategy,omitempty"`
 
-	// minReadySeconds is how long a new pod must be ready, without a crash, before it
-	// counts as available, as in a Deployment. It defaults to 0.
+	// minReadySeconds is the minimum number of seconds for which a new pod must be ready, without
+	// any of its containers crashing, to be considered available. It is copied to the Deployment.
+	// Defaults to 0.
 	//
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=2147483647
 	MinReadySeconds *int32 `json:"minReadySeconds,omitempty"`
 
-	// progressDeadlineSeconds is how long a rollout may make no progress before it is
-	// reported as failed, as in a Deployment. It defaults to 600.
+	// progressDeadlineSeconds is the maximum number of seconds that a rollout can go without making
+	// progress before it is reported as failed. It is copied to the Deployment, and must be greater
+	// than minReadySeconds. Defaults to 600.
 	//
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=2147483647
 	ProgressDeadlineSeconds *int32 `json:"progressDeadlineSeconds,omitempty"`
 
-	// template describes the pods, as in a Deployment. For its fields, see
-	// "kubectl explain deployment.spec.template". Of its metadata, only labels and
+	// template describes the pods that will be created. It has the same fields as the template of a
+	// Deployment (see "kubectl explain deployment.spec.template"). In its metadata, only labels and
 	// annotations are used.
 	//
-	// Every ConfigMap that it refers to is treated like configRef, except that an
-	// optional one may be missing. Secrets are not read, so a change to one does not
-	// roll the pods. If the API server rejects the resulting Deployment, the status
-	// says why and the running Deployment stays as it is.
+	// Changing a ConfigMap that the template refers to triggers a rollout. A missing ConfigMap has
+	// the same effect as a missing configRef, unless the reference is marked as optional. Changing
+	// a Secret does not trigger a rollout, because the controller does not read Secrets.
+	//
+	// If the API server rejects the resulting Deployment, the existing Deployment stays unchanged
+	// and the Ready condition reports the error.
 	//
 	// +optional
 	Template *corev1.PodTemplateSpec `json:"template,omitempty"`
 
-	// drainTimeout bounds how long a deletion waits for the pods to terminate, from
-	// 0s (do not wait) to 24h. After that the WebApp is deleted, drained or not. It
-	// does not extend the pods' terminationGracePeriodSeconds.
+	// drainTimeout is the maximum time to wait for the pods to terminate when the WebApp is
+	// deleted. After this time, the WebApp is removed even if pods are still running. It does not
+	// extend the terminationGracePeriodSeconds of the pods. Must be between 0s (do not wait) and
+	// 24h. Defaults to 30s.
 	//
 	// +optional
 	// +default="30s"
@@ -161,22 +176,23 @@ type WebAppSpec struct {
 	DrainTimeout *metav1.Duration `json:"drainTimeout,omitempty"`
 }
 
-// Service has the settings of a WebApp's Service, other than its ports.
+// Service specifies the type, labels and annotations of a WebApp's Service.
 type Service struct {
-	// type is ClusterIP (the default), NodePort or LoadBalancer, as in a Service.
+	// type determines how the Service is exposed. Valid values are ClusterIP, NodePort and
+	// LoadBalancer. Defaults to ClusterIP.
 	//
 	// +optional
 	// +kubebuilder:validation:Enum=ClusterIP;NodePort;LoadBalancer
 	Type corev1.ServiceType `json:"type,omitempty"`
 
-	// labels are added to those of the Service.
+	// labels are additional labels to set on the Service.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	// +kubebuilder:validation:XValidation:rule="self.all(key, key != 'platform.tejo.dev/webapp' && !key.startsWith('steadwatch.tejo.dev/'))",message="the controller sets the label platform.tejo.dev/webapp and those of steadwatch.tejo.dev: remove them"
 	Labels map[string]string `json:"labels,omitempty"`
 
-	// annotations are added to those of the Service.
+	// annotations are additional annotations to set on the Service.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=128
@@ -184,9 +200,10 @@ type Service struct {
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
-// ServicePort is one port of a WebApp's Service.
+// ServicePort describes a port that a WebApp's Service exposes.
 type ServicePort struct {
-	// name is a DNS label. It is required if there are several ports.
+	// name is the name of this port within the Service. It must be a DNS label. If the Service has
+	// more than one port, each port must have a unique name.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=63
@@ -200,48 +217,51 @@ type ServicePort struct {
 	// +kubebuilder:validation:Maximum=65535
 	Port int32 `json:"port"`
 
-	// targetPort is the number or the name of a port of the pod. As in a Service,
-	// it defaults to the number that clients connect to.
+	// targetPort is the number or the name of the pod's port that receives the traffic. Defaults to
+	// the value of the port field in this entry.
 	//
 	// +optional
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:MaxLength=15
 	TargetPort *intstr.IntOrString `json:"targetPort,omitempty"`
 
-	// nodePort is the port on each node, if the Service's type is NodePort or
-	// LoadBalancer. As in a Service, one is allocated if it is omitted.
+	// nodePort is the port on each node on which the Service is exposed. It can be set only if the
+	// Service's type is NodePort or LoadBalancer. If not specified, a port is allocated
+	// automatically for these types.
 	//
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	NodePort int32 `json:"nodePort,omitempty"`
 
-	// protocol is TCP (the default), UDP or SCTP.
+	// protocol is the IP protocol of this port. Valid values are TCP, UDP and SCTP. Defaults to
+	// TCP.
 	//
 	// +optional
 	// +kubebuilder:default=TCP
 	// +kubebuilder:validation:Enum=TCP;UDP;SCTP
 	Protocol corev1.Protocol `json:"protocol,omitempty"`
 
-	// appProtocol tells gateways and meshes the application protocol, for example
-	// kubernetes.io/h2c.
+	// appProtocol is the application protocol of this port, for example kubernetes.io/h2c. It is a
+	// hint for gateways and service meshes.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=316
 	AppProtocol *string `json:"appProtocol,omitempty"`
 }
 
-// WebAppStatus is what the controller has observed.
+// WebAppStatus is the most recently observed status of a WebApp.
 type WebAppStatus struct {
-	// observedGeneration is the metadata.generation that the rest of the status
-	// was computed from. If it is lower than the current one, the status describes
-	// an older spec. It is -1 until the first reconcile, so that Helm and Flux do not
-	// take a new WebApp for ready.
+	// observedGeneration is the metadata.generation from which this status was computed. If it is
+	// lower than metadata.generation, the status describes an older spec. It is -1 until the
+	// controller first reconciles the WebApp, so that Helm and Flux do not consider a new WebApp
+	// ready.
 	//
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// replicas is the number of pods that the Deployment has, of any age.
+	// replicas is the total number of pods in the Deployment, including pods that run an older
+	// template.
 	//
 	// +optional
 	// +kubebuilder:validation:Minimum=0
@@ -262,21 +282,28 @@ type WebAppStatus struct {
 	// +kubebuilder:validation:Maximum=2147483647
 	UpdatedReplicas int32 `json:"updatedReplicas,omitempty"`
 
-	// image is the image of the first container, whether spec.image or the template
-	// names it. While Ready is False, pods may still run an earlier one.
+	// image is the desired image of the first container, from spec.image or from the template.
+	// While the Ready condition is False, pods might still run an earlier image.
 	//
 	// +optional
 	Image string `json:"image,omitempty"`
 
-	// selector matches the pods, in the form that the scale subresource needs.
+	// selector is the label selector for the pods, in string form. It is used by the scale
+	// subresource.
 	//
 	// +optional
 	Selector string `json:"selector,omitempty"`
 
-	// conditions say whether the WebApp is ready. Ready is the one to wait for:
-	// all pods run what the spec asks for. While it is False, Progressing says that
-	// this only needs time, and Degraded and Stalled that it needs intervention.
-	// DependenciesReady says whether all required ConfigMaps exist.
+	// conditions describe the current state of the WebApp.
+	//
+	// Ready is True when all pods are up to date and available. Use this condition to wait for a
+	// WebApp.
+	//
+	// Progressing is True when the WebApp is expected to become ready without intervention.
+	//
+	// Degraded and Stalled are True when the WebApp cannot become ready until a user intervenes.
+	//
+	// DependenciesReady is True when all required ConfigMaps exist.
 	//
 	// +optional
 	// +listType=map

@@ -13,10 +13,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// SlotLabel is on each Job of a CronJob. Its value is the Unix time for which the Job was scheduled.
+// SlotLabel is set on each Job of a CronJob. Its value is the Job's slot, which is the time for
+// which the Job was scheduled, in Unix seconds.
 const SlotLabel = "example.com/slot"
 
-// CronJob creates a Job at a fixed interval. It does not catch up on missed slots.
+// CronJob creates a Job at a fixed interval. If a scheduled time is missed, that Job is skipped.
 //
 // +genclient
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
@@ -41,9 +42,10 @@ type CronJobList struct {
 
 // CronJobSpec is the desired state of a CronJob.
 type CronJobSpec struct {
-	// every is the interval, such as 10m. It is not validated, so that the example can show a terminal error.
+	// every is the interval between Jobs, such as 10m. It must be at least 1s. The schema does not
+	// validate it, so that the example can demonstrate a terminal error.
 	Every string `json:"every"`
-	// history is the number of finished Jobs to keep.
+	// history is the number of finished Jobs to keep. Defaults to 3.
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Minimum=1
 	History int32 `json:"history,omitempty"`
@@ -53,21 +55,22 @@ type CronJobSpec struct {
 type CronJobStatus struct {
 	// active is the number of unfinished Jobs.
 	Active int32 `json:"active,omitempty"`
-	// lastSlot is the Unix time for which the latest Job was scheduled.
+	// lastSlot is the time for which the most recent Job was scheduled, in Unix seconds.
 	LastSlot int64 `json:"lastSlot,omitempty"`
 }
 
-// Plan is what a reconcile of a CronJob has to do.
+// Plan describes the changes that one reconcile of a CronJob must make.
 //
 // +k8s:deepcopy-gen=false
-type Plan struct {
-	Create *batchv1.Job   // nil if the current slot has had its Job
+type Plan struct { // nil if the Job for the current interval was already created
+	Create *batchv1.Job   // the finished Jobs that exceed spec.history
 	Delete []*batchv1.Job // finished Jobs beyond spec.history
 	Status CronJobStatus
-	Next   time.Duration // until the next slot
+	Next   time.Duration // the time until the next Job is due
 }
 
-// Plan compares the CronJob's Jobs with its schedule. It fails if spec.every is invalid.
+// Plan compares the CronJob's existing jobs with its schedule, and returns the changes to make at
+// the time now. It returns an error if spec.every is invalid.
 func (c *CronJob) Plan(jobs []*batchv1.Job, now time.Time) (Plan, error) {
 	every, err := time.ParseDuration(c.Spec.Every)
 	if err != nil || every < time.Second {
@@ -81,9 +84,9 @@ func (c *CronJob) Plan(jobs []*batchv1.Job, now time.Time) (Plan, error) {
 	for _, job := range slices.SortedFunc(slices.Values(jobs), newestFirst) {
 		plan.Status.LastSlot = max(plan.Status.LastSlot, slot(job))
 		switch {
-		case job.Status.Succeeded+job.Status.Failed == 0: // a Job has one attempt
+		case job.Status.Succeeded+job.Status.Failed == 0: // a Job is not retried
 			plan.Status.Active++
-		case job.DeletionTimestamp != nil: // it is no part of the history any more
+		case job.DeletionTimestamp != nil: // a terminating Job does not count toward the history
 		case kept < c.Spec.History:
 			kept++
 		default:
@@ -92,21 +95,26 @@ func (c *CronJob) Plan(jobs []*batchv1.Job, now time.Time) (Plan, error) {
 	}
 	if due.Unix() > plan.Status.LastSlot {
 		plan.Create = c.job(due)
-		plan.Status.LastSlot = due.Unix() // the Job may be deleted before a later reconcile sees it
+		// Record the slot now, because the Job might be deleted before a later reconcile sees it.
+		plan.Status.LastSlot = due.Unix()
 	}
 	return plan, nil
 }
 
-// slot returns the value of a Job's SlotLabel, or 0 if that is missing or invalid.
+// slot returns the time for which job was scheduled, in Unix seconds. It returns 0 if the Job's
+// SlotLabel is missing or invalid.
 func slot(job *batchv1.Job) int64 {
 	seconds, _ := strconv.ParseInt(job.Labels[SlotLabel], 10, 64)
 	return seconds
 }
 
-// jobName is the same for every attempt to create the Job of a slot, so the API server accepts only one of them. It has
-// at most 63 characters. The UID tells apart CronJobs whose names are truncated or reused.
+// jobName returns the name of the Job that is scheduled for the time due. The name is
+// deterministic, so that the API server rejects a second attempt to create the same Job.
+//
+// The name is at most 63 characters long. It includes part of the CronJob's UID, to distinguish
+// CronJobs whose names are truncated or reused.
 func (c *CronJob) jobName(due time.Time) string {
-	prefix := strings.TrimSuffix(fmt.Sprintf("%.43s", c.Name), ".") // a name may not have ".-"
+	prefix := strings.TrimSuffix(fmt.Sprintf("%.43s", c.Name), ".") // a name must not contain ".-"
 	return fmt.Sprintf("%s-%.8s-%d", prefix, c.UID, due.Unix())
 }
 

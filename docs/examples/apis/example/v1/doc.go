@@ -1,4 +1,5 @@
-// Package v1 defines Foo, CronJob and Tenant, and computes their desired children as pure functions.
+// Package v1 defines the example kinds Foo, CronJob and Tenant. It also contains the pure functions
+// that compute their desired children.
 //
 // +k8s:deepcopy-gen=package
 // +groupName=example.com

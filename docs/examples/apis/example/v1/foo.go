@@ -32,21 +32,21 @@ type FooList struct {
 
 // FooSpec is the desired state of a Foo.
 type FooSpec struct {
-	// deploymentName names the Deployment. Changing it replaces the Deployment.
+	// deploymentName is the name of the Deployment. Changing it replaces the Deployment.
 	// +kubebuilder:validation:MinLength=1
 	DeploymentName string `json:"deploymentName"`
-	// replicas is the number of pods.
+	// replicas is the desired number of pods.
 	// +kubebuilder:validation:Minimum=0
 	Replicas int32 `json:"replicas"`
 }
 
 // FooStatus is the observed state of a Foo.
 type FooStatus struct {
-	// availableReplicas is that of the Deployment.
+	// availableReplicas is the number of available pods in the Deployment.
 	AvailableReplicas int32 `json:"availableReplicas,omitempty"`
 }
 
-// Deployment returns the fields of the Deployment that the controller manages.
+// Deployment returns the apply configuration for the Foo's Deployment.
 func (f *Foo) Deployment() *appsv1ac.DeploymentApplyConfiguration {
 	labels := map[string]string{"example.com/foo": f.Name}
 	pod := corev1ac.PodSpec().WithContainers(corev1ac.Container().WithName("nginx").WithImage("nginx"))

@@ -9,12 +9,13 @@ import (
 // SchemeGroupVersion is the group and version of all kinds in this package.
 var SchemeGroupVersion = schema.GroupVersion{Group: "example.com", Version: "v1"}
 
-// Resource qualifies a resource with the group. The generated listers call it.
+// Resource takes an unqualified resource name and returns a GroupResource in this package's group.
+// The generated listers call it.
 func Resource(resource string) schema.GroupResource {
 	return SchemeGroupVersion.WithResource(resource).GroupResource()
 }
 
-// AddToScheme registers the kinds. The generated clientset calls it.
+// AddToScheme adds the types in this package to s. The generated clientset calls it.
 func AddToScheme(s *runtime.Scheme) error {
 	s.AddKnownTypes(SchemeGroupVersion, &Foo{}, &FooList{}, &CronJob{}, &CronJobList{}, &Tenant{}, &TenantList{})
 	metav1.AddToGroupVersion(s, SchemeGroupVersion)

@@ -7,10 +7,11 @@ import (
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 )
 
-// BillingFinalizer holds a deleted Tenant until its billing account is closed.
+// BillingFinalizer delays the deletion of a Tenant until its billing account is closed.
 const BillingFinalizer = "example.com/billing"
 
-// Tenant has a ResourceQuota in each of its namespaces, and an account in an external billing system.
+// Tenant represents a customer. The controller creates a ResourceQuota in each of
+// the Tenant's namespaces, and opens an account in an external billing system.
 //
 // +genclient
 // +genclient:nonNamespaced
@@ -38,9 +39,10 @@ type TenantList struct {
 
 // TenantSpec is the desired state of a Tenant.
 type TenantSpec struct {
-	// namespaces get a ResourceQuota each. They must exist.
+	// namespaces is the list of namespaces in which to create a ResourceQuota. The namespaces must
+	// already exist.
 	Namespaces []string `json:"namespaces"`
-	// pods limits the number of pods in each namespace.
+	// pods is the maximum number of pods in each namespace.
 	// +kubebuilder:validation:Minimum=0
 	Pods int64 `json:"pods"`
 }
@@ -49,7 +51,8 @@ type TenantSpec struct {
 type TenantStatus struct {
 	// observedGeneration is the generation that this status describes.
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// conditions include Ready, which is True when the quotas and the account exist.
+	// conditions describe the current state of the Tenant. Ready is True when the ResourceQuotas
+	// and the billing account exist.
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:items:XValidation:rule="dyn(self.lastTransitionTime) != null",message="lastTransitionTime must be a valid date-time"

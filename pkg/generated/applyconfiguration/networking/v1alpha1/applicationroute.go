@@ -14,7 +14,8 @@ import (
 // ApplicationRouteApplyConfiguration represents a declarative configuration of the ApplicationRoute type for use
 // with apply.
 //
-// ApplicationRoute exposes Services under hostnames through a Gateway.
+// ApplicationRoute routes HTTP requests for a set of hostnames from a Gateway to Services in the
+// route's namespace.
 type ApplicationRouteApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration    `json:""`
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`

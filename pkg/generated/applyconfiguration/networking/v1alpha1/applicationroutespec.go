@@ -14,19 +14,26 @@ import (
 //
 // ApplicationRouteSpec is the desired state of an ApplicationRoute.
 type ApplicationRouteSpecApplyConfiguration struct {
-	// hostnames that the route serves; a leading "*." matches one label or more.
+	// hostnames is the list of hostnames that the route serves. A hostname can start with the
+	// wildcard "*.", which matches one or more DNS labels. For example, "*.example.com" matches
+	// "a.example.com" and "a.b.example.com".
 	Hostnames []string `json:"hostnames,omitempty"`
-	// backends share the traffic in proportion to their weights.
+	// backends is the list of Services that receive the requests. Requests are distributed in
+	// proportion to the weights of the backends.
 	Backends []BackendApplyConfiguration `json:"backends,omitempty"`
-	// tlsSecret names a Secret of type kubernetes.io/tls in the same namespace;
-	// with it, the hostnames are served by HTTPS on port 443, and not by HTTP.
-	// It needs a gateway that supports ListenerSets. On others, name an HTTPS
-	// listener in gateway.sectionName instead.
+	// tlsSecret is the name of a Secret of type kubernetes.io/tls in the same namespace. If
+	// specified, the hostnames are served over HTTPS on port 443, and not over HTTP.
+	//
+	// This field requires a gateway that supports ListenerSets. With other gateways, set
+	// gateway.sectionName to the name of an HTTPS listener instead. The two fields are mutually
+	// exclusive.
 	TLSSecret *string `json:"tlsSecret,omitempty"`
-	// timeout bounds one request, from 1ms to 24h, in whole milliseconds; the
-	// gateway's own default when left out. Not every gateway supports timeouts.
+	// timeout is the maximum duration of a request. Must be between 1ms and 24h, in whole
+	// milliseconds. If not specified, the gateway's default timeout applies. Not all gateways
+	// support timeouts.
 	Timeout *v1.Duration `json:"timeout,omitempty"`
-	// gateway to attach to; the controller's --default-gateway when left out.
+	// gateway is the Gateway that the route attaches to. Defaults to the Gateway in the
+	// controller's --default-gateway flag.
 	Gateway *GatewayReferenceApplyConfiguration `json:"gateway,omitempty"`
 }
 

@@ -12,17 +12,23 @@ import (
 // ApplicationRouteStatusApplyConfiguration represents a declarative configuration of the ApplicationRouteStatus type for use
 // with apply.
 //
-// ApplicationRouteStatus is what the controller has observed.
+// ApplicationRouteStatus is the most recently observed status of an ApplicationRoute.
 type ApplicationRouteStatusApplyConfiguration struct {
-	// observedGeneration is the metadata.generation that the rest of the status
-	// was computed from. If it is lower than the current one, the status describes
-	// an older spec. It is -1 until the first reconcile.
+	// observedGeneration is the metadata.generation from which this status was computed. If it is
+	// lower than metadata.generation, the status describes an older spec. It is -1 until the
+	// controller first reconciles the route.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
-	// conditions say whether the route is ready. Ready is the one to wait for:
-	// the gateway has accepted what the spec asks for. While it is False,
-	// Progressing says that this only needs time, and Degraded and Stalled that a
-	// user has to intervene. DependenciesReady says whether the Gateway, Services
-	// and ports that the spec refers to exist, and with --tls-secrets the Secret.
+	// conditions describe the current state of the route.
+	//
+	// Ready is True when the gateway has accepted the current spec. Use this condition to wait for
+	// a route.
+	//
+	// Progressing is True when the route is expected to become ready without intervention.
+	//
+	// Degraded and Stalled are True when the route cannot become ready until a user intervenes.
+	//
+	// DependenciesReady is True when the Gateway, the Services and the ports that the spec refers
+	// to exist. If the controller runs with --tls-secrets, the Secret must exist too.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 }
 

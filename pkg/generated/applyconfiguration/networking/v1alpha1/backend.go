@@ -8,13 +8,15 @@ package v1alpha1
 // BackendApplyConfiguration represents a declarative configuration of the Backend type for use
 // with apply.
 //
-// Backend is one port of one Service in the same namespace.
+// Backend identifies a port of a Service in the route's namespace.
 type BackendApplyConfiguration struct {
 	// service is the name of the Service.
 	Service *string `json:"service,omitempty"`
-	// port is a port of the Service, not its targetPort.
+	// port is the port that the Service exposes. It is not the Service's targetPort.
 	Port *int32 `json:"port,omitempty"`
-	// weight is this backend's share of the sum of all weights; 0 sends nothing.
+	// weight determines the proportion of requests that this backend receives, which is its weight
+	// divided by the sum of all weights. A backend with weight 0 receives no requests. Defaults to
+	// 1.
 	Weight *int32 `json:"weight,omitempty"`
 }
 

@@ -8,15 +8,15 @@ package v1alpha1
 // GatewayReferenceApplyConfiguration represents a declarative configuration of the GatewayReference type for use
 // with apply.
 //
-// GatewayReference names a Gateway.
+// GatewayReference identifies a Gateway and, optionally, one of its listeners.
 type GatewayReferenceApplyConfiguration struct {
-	// name of the Gateway.
+	// name is the name of the Gateway.
 	Name *string `json:"name,omitempty"`
-	// namespace of the Gateway; the route's own when left out.
+	// namespace is the namespace of the Gateway. Defaults to the namespace of the route.
 	Namespace *string `json:"namespace,omitempty"`
-	// sectionName is the name of the one listener of the Gateway to attach to;
-	// every listener that admits the route when left out. Name an HTTPS listener
-	// to serve only HTTPS, with that listener's certificate.
+	// sectionName is the name of the Gateway listener that the route attaches to. If not specified,
+	// the route attaches to every listener that allows it. To serve only HTTPS, specify an HTTPS
+	// listener. The certificate of that listener is then used.
 	SectionName *string `json:"sectionName,omitempty"`
 }
 

@@ -12,13 +12,14 @@ import (
 // ServiceApplyConfiguration represents a declarative configuration of the Service type for use
 // with apply.
 //
-// Service has the settings of a WebApp's Service, other than its ports.
+// Service specifies the type, labels and annotations of a WebApp's Service.
 type ServiceApplyConfiguration struct {
-	// type is ClusterIP (the default), NodePort or LoadBalancer, as in a Service.
+	// type determines how the Service is exposed. Valid values are ClusterIP, NodePort and
+	// LoadBalancer. Defaults to ClusterIP.
 	Type *v1.ServiceType `json:"type,omitempty"`
-	// labels are added to those of the Service.
+	// labels are additional labels to set on the Service.
 	Labels map[string]string `json:"labels,omitempty"`
-	// annotations are added to those of the Service.
+	// annotations are additional annotations to set on the Service.
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 

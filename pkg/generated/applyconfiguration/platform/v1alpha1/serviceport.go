@@ -13,22 +13,25 @@ import (
 // ServicePortApplyConfiguration represents a declarative configuration of the ServicePort type for use
 // with apply.
 //
-// ServicePort is one port of a WebApp's Service.
+// ServicePort describes a port that a WebApp's Service exposes.
 type ServicePortApplyConfiguration struct {
-	// name is a DNS label. It is required if there are several ports.
+	// name is the name of this port within the Service. It must be a DNS label. If the Service has
+	// more than one port, each port must have a unique name.
 	Name *string `json:"name,omitempty"`
 	// port is the port that clients connect to.
 	Port *int32 `json:"port,omitempty"`
-	// targetPort is the number or the name of a port of the pod. As in a Service,
-	// it defaults to the number that clients connect to.
+	// targetPort is the number or the name of the pod's port that receives the traffic. Defaults to
+	// the value of the port field in this entry.
 	TargetPort *intstr.IntOrString `json:"targetPort,omitempty"`
-	// nodePort is the port on each node, if the Service's type is NodePort or
-	// LoadBalancer. As in a Service, one is allocated if it is omitted.
+	// nodePort is the port on each node on which the Service is exposed. It can be set only if the
+	// Service's type is NodePort or LoadBalancer. If not specified, a port is allocated
+	// automatically for these types.
 	NodePort *int32 `json:"nodePort,omitempty"`
-	// protocol is TCP (the default), UDP or SCTP.
+	// protocol is the IP protocol of this port. Valid values are TCP, UDP and SCTP. Defaults to
+	// TCP.
 	Protocol *v1.Protocol `json:"protocol,omitempty"`
-	// appProtocol tells gateways and meshes the application protocol, for example
-	// kubernetes.io/h2c.
+	// appProtocol is the application protocol of this port, for example kubernetes.io/h2c. It is a
+	// hint for gateways and service meshes.
 	AppProtocol *string `json:"appProtocol,omitempty"`
 }
 

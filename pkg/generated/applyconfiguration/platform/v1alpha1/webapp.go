@@ -14,9 +14,9 @@ import (
 // WebAppApplyConfiguration represents a declarative configuration of the WebApp type for use
 // with apply.
 //
-// WebApp runs one stateless web application: a Deployment and a Service of the
-// same name in the same namespace, both owned by it. Permission to create a
-// WebApp is as powerful as permission to create a Deployment.
+// WebApp runs a stateless web application. The controller creates a Deployment and a Service with
+// the same name and namespace as the WebApp, and the WebApp owns both. Permission to create a
+// WebApp is equivalent to permission to create a Deployment.
 type WebAppApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration    `json:""`
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`

@@ -16,58 +16,73 @@ import (
 //
 // WebAppSpec is the desired state of a WebApp.
 //
-// image, port and configRef are shorthands that are added to the first container
-// of template: as its image, its port named "http" and its first envFrom entry.
-// They never override the template: a contradiction is rejected. Without a
-// template, the pod has one container, named "app".
+// The fields image, port and configRef are shorthands for settings of the first container in
+// template. They set its image, its port named "http" and its first envFrom entry. They never
+// override the template. If a shorthand contradicts the template, the WebApp is rejected. If
+// template is not specified, the pod has a single container named "app".
 //
-// Unless a container has a readiness probe, the first one gets a TCP probe on the
-// port that the Service's first TCP port targets. Each container that the Service
-// targets gets a preStop hook that sleeps for 5 seconds, unless it has one or the
-// grace period is no longer than that.
+// If no container has a readiness probe, the first container gets a TCP readiness probe. The probe
+// checks the targetPort of the Service's first TCP port.
+//
+// Each container that receives traffic from the Service gets a preStop hook that sleeps for 5
+// seconds. The hook is not added if the container already has a preStop hook, or if the pod's
+// terminationGracePeriodSeconds is 5 or less.
 type WebAppSpecApplyConfiguration struct {
-	// image is the image of the first container, by tag or by digest. It is
-	// required unless the template sets it.
+	// image is the image of the first container, with a tag or a digest. It is required unless the
+	// first container in template specifies an image.
 	Image *string `json:"image,omitempty"`
-	// replicas is the number of pods. If it is omitted, the Deployment keeps its
-	// current number (1 when new), so that a HorizontalPodAutoscaler can target the
-	// Deployment. An autoscaler that targets the WebApp needs it to be set.
+	// replicas is the desired number of pods. If not specified, a new Deployment starts with 1 pod
+	// and an existing Deployment keeps its current number of pods. Leave this field unset if a
+	// HorizontalPodAutoscaler targets the Deployment. Set it if a HorizontalPodAutoscaler targets
+	// the WebApp.
 	Replicas *int32 `json:"replicas,omitempty"`
-	// configRef names a ConfigMap in the same namespace whose keys become the
-	// first container's environment. A change to its content rolls the pods. While
-	// it is missing, DependenciesReady is False and the Deployment is not created.
-	// An existing one is still scaled, but keeps its pod template.
+	// configRef is the name of a ConfigMap in the same namespace. The keys of the ConfigMap become
+	// environment variables of the first container. Changing the content of the ConfigMap triggers
+	// a rollout.
+	//
+	// While the ConfigMap does not exist, the DependenciesReady condition is False and no
+	// Deployment is created. An existing Deployment is still scaled, but its pod template is not
+	// updated.
 	ConfigRef *string `json:"configRef,omitempty"`
-	// port is the TCP port that the first container listens on. Unless ports is
-	// set, it is also the port of the Service. It defaults to that container's port
-	// named "http", then to its first TCP port, then to 8080. A targetPort "http"
-	// that no container declares means this port.
+	// port is the TCP port that the first container listens on. If ports is not specified, it is
+	// also the port of the Service.
+	//
+	// Defaults to the first container's port named "http". If there is no such port, it defaults to
+	// the container's first TCP port, or to 8080 if the container declares no TCP port.
+	//
+	// In ports, the targetPort "http" refers to this port, unless a container declares a port with
+	// that name.
 	Port *int32 `json:"port,omitempty"`
-	// ports are the ports of the Service. By default it has one, named "http",
-	// which exposes port.
+	// ports is the list of ports that the Service exposes. Defaults to a single port named "http"
+	// that exposes spec.port.
 	Ports []ServicePortApplyConfiguration `json:"ports,omitempty"`
-	// service has further settings of the Service.
+	// service specifies the type, labels and annotations of the Service.
 	Service *ServiceApplyConfiguration `json:"service,omitempty"`
-	// strategy says how old pods are replaced by new ones, as in a Deployment.
+	// strategy is the Deployment strategy that is used to replace existing pods with new pods.
 	Strategy *v1.DeploymentStrategy `json:"strategy,omitempty"`
-	// minReadySeconds is how long a new pod must be ready, without a crash, before it
-	// counts as available, as in a Deployment. It defaults to 0.
+	// minReadySeconds is the minimum number of seconds for which a new pod must be ready, without
+	// any of its containers crashing, to be considered available. It is copied to the Deployment.
+	// Defaults to 0.
 	MinReadySeconds *int32 `json:"minReadySeconds,omitempty"`
-	// progressDeadlineSeconds is how long a rollout may make no progress before it is
-	// reported as failed, as in a Deployment. It defaults to 600.
+	// progressDeadlineSeconds is the maximum number of seconds that a rollout can go without making
+	// progress before it is reported as failed. It is copied to the Deployment, and must be greater
+	// than minReadySeconds. Defaults to 600.
 	ProgressDeadlineSeconds *int32 `json:"progressDeadlineSeconds,omitempty"`
-	// template describes the pods, as in a Deployment. For its fields, see
-	// "kubectl explain deployment.spec.template". Of its metadata, only labels and
+	// template describes the pods that will be created. It has the same fields as the template of a
+	// Deployment (see "kubectl explain deployment.spec.template"). In its metadata, only labels and
 	// annotations are used.
 	//
-	// Every ConfigMap that it refers to is treated like configRef, except that an
-	// optional one may be missing. Secrets are not read, so a change to one does not
-	// roll the pods. If the API server rejects the resulting Deployment, the status
-	// says why and the running Deployment stays as it is.
+	// Changing a ConfigMap that the template refers to triggers a rollout. A missing ConfigMap has
+	// the same effect as a missing configRef, unless the reference is marked as optional. Changing
+	// a Secret does not trigger a rollout, because the controller does not read Secrets.
+	//
+	// If the API server rejects the resulting Deployment, the existing Deployment stays unchanged
+	// and the Ready condition reports the error.
 	Template *corev1.PodTemplateSpec `json:"template,omitempty"`
-	// drainTimeout bounds how long a deletion waits for the pods to terminate, from
-	// 0s (do not wait) to 24h. After that the WebApp is deleted, drained or not. It
-	// does not extend the pods' terminationGracePeriodSeconds.
+	// drainTimeout is the maximum time to wait for the pods to terminate when the WebApp is
+	// deleted. After this time, the WebApp is removed even if pods are still running. It does not
+	// extend the terminationGracePeriodSeconds of the pods. Must be between 0s (do not wait) and
+	// 24h. Defaults to 30s.
 	DrainTimeout *metav1.Duration `json:"drainTimeout,omitempty"`
 }
 

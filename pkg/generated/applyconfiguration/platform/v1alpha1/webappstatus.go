@@ -12,28 +12,36 @@ import (
 // WebAppStatusApplyConfiguration represents a declarative configuration of the WebAppStatus type for use
 // with apply.
 //
-// WebAppStatus is what the controller has observed.
+// WebAppStatus is the most recently observed status of a WebApp.
 type WebAppStatusApplyConfiguration struct {
-	// observedGeneration is the metadata.generation that the rest of the status
-	// was computed from. If it is lower than the current one, the status describes
-	// an older spec. It is -1 until the first reconcile, so that Helm and Flux do not
-	// take a new WebApp for ready.
+	// observedGeneration is the metadata.generation from which this status was computed. If it is
+	// lower than metadata.generation, the status describes an older spec. It is -1 until the
+	// controller first reconciles the WebApp, so that Helm and Flux do not consider a new WebApp
+	// ready.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
-	// replicas is the number of pods that the Deployment has, of any age.
+	// replicas is the total number of pods in the Deployment, including pods that run an older
+	// template.
 	Replicas *int32 `json:"replicas,omitempty"`
 	// readyReplicas is the number of pods that are ready.
 	ReadyReplicas *int32 `json:"readyReplicas,omitempty"`
 	// updatedReplicas is the number of pods that run the current template.
 	UpdatedReplicas *int32 `json:"updatedReplicas,omitempty"`
-	// image is the image of the first container, whether spec.image or the template
-	// names it. While Ready is False, pods may still run an earlier one.
+	// image is the desired image of the first container, from spec.image or from the template.
+	// While the Ready condition is False, pods might still run an earlier image.
 	Image *string `json:"image,omitempty"`
-	// selector matches the pods, in the form that the scale subresource needs.
+	// selector is the label selector for the pods, in string form. It is used by the scale
+	// subresource.
 	Selector *string `json:"selector,omitempty"`
-	// conditions say whether the WebApp is ready. Ready is the one to wait for:
-	// all pods run what the spec asks for. While it is False, Progressing says that
-	// this only needs time, and Degraded and Stalled that it needs intervention.
-	// DependenciesReady says whether all required ConfigMaps exist.
+	// conditions describe the current state of the WebApp.
+	//
+	// Ready is True when all pods are up to date and available. Use this condition to wait for a
+	// WebApp.
+	//
+	// Progressing is True when the WebApp is expected to become ready without intervention.
+	//
+	// Degraded and Stalled are True when the WebApp cannot become ready until a user intervenes.
+	//
+	// DependenciesReady is True when all required ConfigMaps exist.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 }
 
