@@ -13,7 +13,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
 
-// Before Run, only a client from the program's own config can write. One from the manager's has to wait for a task.
+// Before Run is called, only a client built from the program's own config can write. A client built
+// from the manager's config must write from a task.
 func TestWriteBeforeRun(t *testing.T) {
 	cp := plane.ForTest(t)
 	namespace, config := cp.Namespace(t), cp.Config()

@@ -14,9 +14,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
 
-// A manager takes metrics, checks and background tasks of your own.
+// This example adds a custom metric, a readiness check and a background task to a manager.
 func Example_extend() {
-	// This example sends no request.
+	// The config is empty, because this example sends no requests.
 	m, err := manager.New(&manager.Options{Name: name, Config: &rest.Config{}, DisableLeaderElection: true, DisableCanary: true})
 	if err != nil {
 		panic(err)
@@ -35,7 +35,8 @@ func Example_extend() {
 		}
 		return nil
 	})
-	m.AddTask(func(ctx context.Context) error { // runs only on the leader, and shutdown waits for it
+	// A task runs only on the leader. The manager waits for it during shutdown.
+	m.AddTask(func(ctx context.Context) error {
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
 			audit(ctx)
 			audits.Inc()

@@ -26,12 +26,13 @@ var plane = controlplane.Shared{Config: controlplane.Config{
 	ExtraAPIServerArgs: []string{"--enable-admission-plugins=OwnerReferencesPermissionEnforcement"},
 }}
 
-// TestMain lets the test binary stand in for the program, which saves a build and lets the race detector see it.
+// TestMain lets the test binary act as the example program. This saves a build and runs the program
+// under the race detector.
 func TestMain(m *testing.M) {
 	switch os.Getenv("RUN_PLATFORM") {
 	case "":
 		os.Exit(plane.Main(m))
-	case "sweep": // which ends it
+	case "sweep": // the sweep stops the process
 	default:
 		go func() { // stdin is closed if the test dies
 			_, _ = io.Copy(io.Discard, os.Stdin)
@@ -47,7 +48,7 @@ type cluster struct {
 	t         *testing.T
 	kube      *kubernetes.Clientset
 	proxy     *faultproxy.Proxy // authenticates as the example's service account
-	namespace string            // of this test; it replaces NS in paths
+	namespace string            // the test's namespace, which replaces NS in paths
 }
 
 // install applies the manifests, and creates a namespace for the test.
@@ -88,14 +89,15 @@ func (c *cluster) waitFor(path, pattern string) {
 	c.t.Helper()
 	waitForMatch(c.t, pattern, func() []byte {
 		body, err := c.kube.RESTClient().Get().AbsPath(c.expand(path)).DoRaw(c.t.Context())
-		if err != nil && len(body) == 0 { // NotFound has a body, for which tests wait too
+		if err != nil && len(body) == 0 { // a NotFound response has a body, and some tests wait for it
 			return []byte(err.Error())
 		}
 		return body
 	})
 }
 
-// waitForMatch returns the match of pattern and those of its groups.
+// waitForMatch waits until the result of get matches pattern, and returns the match and its
+// submatches.
 func waitForMatch(t *testing.T, pattern string, get func() []byte) (match []string) {
 	t.Helper()
 	poll.Eventually(t, "a matching response", func() error {

@@ -1,4 +1,5 @@
-// Command platform runs three controllers of different shapes in one process. docs/embed.md walks through it.
+// Command platform runs three example controllers in one process: for Foos, CronJobs and Tenants.
+// docs/embed.md explains them step by step.
 package main
 
 import (
@@ -18,10 +19,11 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
 
-// name is that of the Leases, the source of Events and the field manager.
+// name is used to name the Leases, as the source of Events, and as the field manager.
 const name = "platform"
 
-// clients are what the controllers write with. Unit tests use fakes.
+// clients holds the clients that the controllers use to make changes. Unit tests replace them with
+// fakes.
 type clients struct {
 	kube    kubernetes.Interface
 	example versioned.Interface
@@ -37,7 +39,8 @@ func main() {
 
 	m, err := manager.New(options)
 	exitOnError(err)
-	// Clientsets from m.Config write only while this process is the leader, and listers see their writes at once.
+	// Clientsets that are built from m.Config can write only while this process is the leader.
+	// Listers see their writes immediately.
 	c := clients{
 		kube:    kubernetes.NewForConfigOrDie(m.Config),
 		example: versioned.NewForConfigOrDie(m.Config),
@@ -45,7 +48,8 @@ func main() {
 		billing: billing.Client{URL: *billingURL},
 	}
 	ctx := context.Background()
-	// Tenants are retried more slowly than by default, which spares the billing system while it is down.
+	// Retry Tenants more slowly than the default, to reduce the load on the billing system during
+	// an outage.
 	backoff := controller.NewCappedRateLimiter[cache.ObjectName](time.Second, time.Minute)
 	exitOnError(m.Add(ctx, "foo", controller.Options{}, c.setUpFoo))
 	exitOnError(m.Add(ctx, "cronjob", controller.Options{}, c.setUpCronJob))

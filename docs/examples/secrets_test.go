@@ -52,7 +52,7 @@ func watchIngresses(scope *shared.Scope, queue *controller.Queue) *shared.Inform
 func readCertificate(ctx context.Context, kube kubernetes.Interface, namespace, name string) ([]byte, error) {
 	secret, err := kube.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return nil, err // after NotFound, creating the Secret enqueues its Ingresses
+		return nil, err // if the Secret is created later, its Ingresses are enqueued again
 	}
 	return secret.Data[corev1.TLSCertKey], nil
 }
@@ -121,7 +121,8 @@ func TestRotatedSecretReconcilesExactlyTheObjectsThatReferToIt(t *testing.T) {
 	old, rotated := []string{"old certificate"}, []string{"new certificate"}
 	waitForReconciles(map[string][]string{"a": old, "b": old, "c": old, "d": old})
 
-	// The events arrive in order, so once d is reconciled, the other two updates have had all their effects.
+	// The events arrive in order, so when d is reconciled, the other two updates have been fully
+	// processed.
 	for _, name := range []string{"unused", "rotated", "last"} {
 		_, err := secrets.Update(ctx, newSecret(name, "new certificate"), metav1.UpdateOptions{})
 		must(t, err)
@@ -148,7 +149,7 @@ func BenchmarkSecretCache(b *testing.B) {
 	}
 	heap := func() float64 {
 		runtime.GC()
-		runtime.GC() // the first one only empties the sync.Pools
+		runtime.GC() // the first collection only empties the sync.Pools
 		var stats runtime.MemStats
 		runtime.ReadMemStats(&stats)
 		return float64(stats.HeapAlloc) / (1 << 20)

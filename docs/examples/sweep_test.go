@@ -2,7 +2,8 @@
 
 package main
 
-// These tests play each controller with a fault after every write, for a few minutes: go test -tags long -run Sweep -v
+// These tests run each controller with a fault after every write. They take a few minutes: go test
+// -tags long -run Sweep -v
 
 import (
 	"errors"

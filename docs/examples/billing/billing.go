@@ -1,4 +1,4 @@
-// Package billing is the client of a fictional system outside the cluster.
+// Package billing is a client for a fictional billing system outside the cluster.
 package billing
 
 import (
@@ -14,15 +14,16 @@ type Accounts interface {
 	Close(ctx context.Context, tenant string) error
 }
 
-// Client implements Accounts over HTTP. A request fails after a minute, or if its status is not 200.
+// Client implements Accounts over HTTP. Its methods return an error if a request takes longer than
+// a minute, or if the response status is not 200.
 type Client struct{ URL string }
 
-// Open sends PUT URL/tenant.
+// Open opens the tenant's account by sending a PUT request to URL/tenant.
 func (c Client) Open(ctx context.Context, tenant string) error {
 	return c.send(ctx, http.MethodPut, tenant)
 }
 
-// Close sends DELETE URL/tenant.
+// Close closes the tenant's account by sending a DELETE request to URL/tenant.
 func (c Client) Close(ctx context.Context, tenant string) error {
 	return c.send(ctx, http.MethodDelete, tenant)
 }

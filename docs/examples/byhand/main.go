@@ -1,12 +1,14 @@
-// Command byhand is a small ReplicaSet controller that assembles the informer pipeline by hand, from the parts in client-go:
+// Command byhand is a small ReplicaSet controller that assembles the informer pipeline by hand from
+// the parts in client-go:
 //
-//	1 ListerWatcher → 2 Reflector, FIFO → 3 Indexer → 4 handler → 5 workqueue → 6 reconcile → 7 clientset
+//	1 ListerWatcher → 2 Reflector, FIFO → 3 Indexer → 4 handler →
+//	5 workqueue → 6 reconcile → 7 clientset
 //
-// Each step prints what it does. "make lab" runs it on a control plane of its own, and docs/pipeline.md explains the output
-// and has exercises.
+// Each step prints what it does. "make lab" starts a local control plane and runs byhand against
+// it. docs/pipeline.md explains the output and contains exercises.
 //
-// It is only for learning: it never deletes a Pod, does not look at a Pod's state, and would compete with the ReplicaSet
-// controller of a real cluster.
+// Use it only for learning. It never deletes a Pod, ignores the state of Pods, and would compete
+// with the ReplicaSet controller of a real cluster.
 package main
 
 import (
@@ -55,7 +57,8 @@ func main() {
 	run(ctx, kubernetes.NewForConfigOrDie(config), *namespace)
 }
 
-// run connects two informers to one controller. It returns when ctx is canceled and all its goroutines have stopped.
+// run starts the ReplicaSet informer, the Pod informer and the controller's workers. It blocks
+// until ctx is canceled and they have stopped.
 func run(ctx context.Context, client kubernetes.Interface, namespace string) {
 	replicaSets := newInformer(newListerWatcher(client.AppsV1().RESTClient(), "replicasets", namespace), &appsv1.ReplicaSet{}, nil)
 	pods := newInformer(newListerWatcher(client.CoreV1().RESTClient(), "pods", namespace), &corev1.Pod{}, cache.Indexers{byOwner: ownerUID})
@@ -72,7 +75,8 @@ func run(ctx context.Context, client kubernetes.Interface, namespace string) {
 	running.Go(func() { replicaSets.run(ctx, c.handleReplicaSet) })
 	running.Go(func() { pods.run(ctx, c.handlePod) })
 
-	// Until both lists are in the caches, a worker could not tell an object that has not arrived from one that does not exist.
+	// Wait for both caches to sync. Until then, a worker cannot tell whether an object does not
+	// exist or has not been cached yet.
 	if !cache.WaitForCacheSync(ctx.Done(), replicaSets.fifo.HasSynced, pods.fifo.HasSynced) {
 		return
 	}
@@ -107,7 +111,8 @@ func newListerWatcher(client rest.Interface, resource, namespace string) cache.L
 
 // Step 2: the Reflector lists, then watches, and appends each change to the FIFO as a delta.
 
-// informer keeps a copy of all objects of one resource. It is the core of client-go's SharedIndexInformer.
+// informer keeps a local cache of all objects of one resource. It is a minimal version of
+// client-go's SharedIndexInformer.
 type informer struct {
 	reflector *cache.Reflector
 	fifo      *cache.RealFIFO
@@ -116,7 +121,8 @@ type informer struct {
 
 func newInformer(listerWatcher cache.ListerWatcher, objectType runtime.Object, indexers cache.Indexers) *informer {
 	indexer := cache.NewIndexer(cache.DeletionHandlingMetaNamespaceKeyFunc, indexers)
-	fifo := cache.NewRealFIFOWithOptions(cache.RealFIFOOptions{KnownObjects: indexer}) // to see what a relist lacks
+	// KnownObjects lets the FIFO detect deletions: cached objects that are missing from a relist.
+	fifo := cache.NewRealFIFOWithOptions(cache.RealFIFOOptions{KnownObjects: indexer})
 	reflector := cache.NewReflectorWithOptions(listerWatcher, objectType, fifo, cache.ReflectorOptions{})
 	return &informer{reflector: reflector, fifo: fifo, indexer: indexer}
 }
@@ -140,7 +146,8 @@ func (i *informer) run(ctx context.Context, handler func(obj any)) {
 
 // Step 3: the Indexer is the cache.
 
-// process updates the cache before it calls the handler, so that a worker finds this version or a newer one.
+// process applies each delta to the cache and then calls handler. This order guarantees that a
+// worker reads the changed object, or a newer version of it, from the cache.
 func (i *informer) process(deltas cache.Deltas, handler func(obj any)) error {
 	for _, delta := range deltas {
 		log.Printf("2 FIFO           pops %s: %s", delta.Type, describe(delta.Object))
@@ -160,7 +167,8 @@ func (i *informer) process(deltas cache.Deltas, handler func(obj any)) error {
 	return nil
 }
 
-// ownerUID is the function of the index byOwner. It files a Pod under the UID of its owner.
+// ownerUID is the index function for the byOwner index. It indexes a Pod by the UID of its
+// controlling owner.
 func ownerUID(obj any) ([]string, error) {
 	if owner := metav1.GetControllerOf(obj.(*corev1.Pod)); owner != nil {
 		return []string{string(owner.UID)}, nil
@@ -168,9 +176,10 @@ func ownerUID(obj any) ([]string, error) {
 	return nil, nil
 }
 
-// Step 4: an event handler maps the object to the key of a ReplicaSet, and enqueues that.
+// Step 4: an event handler maps the object to the key of a ReplicaSet, and enqueues the key.
 
-// controller gives each ReplicaSet the Pods that its spec asks for, and counts them in its status.
+// controller creates the Pods that each ReplicaSet asks for, and reports the number of Pods in the
+// ReplicaSet's status.
 type controller struct {
 	client      kubernetes.Interface
 	replicaSets appslisters.ReplicaSetLister
@@ -179,7 +188,7 @@ type controller struct {
 }
 
 func (c *controller) handleReplicaSet(obj any) {
-	key, err := cache.DeletionHandlingObjectToName(obj) // which also accepts a tombstone
+	key, err := cache.DeletionHandlingObjectToName(obj) // also accepts a tombstone
 	if err != nil {
 		log.Printf("handle a ReplicaSet: %v", err)
 		return
@@ -222,14 +231,15 @@ func (c *controller) work(ctx context.Context) {
 	}
 }
 
-// Step 6: a reconcile is not told what has happened. It reads the current state from the caches.
+// Step 6: reconcile receives only a key, not the event. It reads the current state from the caches.
 
-// reconcile writes at most once. The event of that write enqueues the key again, until nothing is left to write.
+// reconcile makes at most one write to bring a ReplicaSet closer to its spec. That write causes a
+// watch event, which enqueues the key again. This repeats until there is nothing left to write.
 func (c *controller) reconcile(ctx context.Context, key cache.ObjectName) error {
 	rs, err := c.replicaSets.ReplicaSets(key.Namespace).Get(key.Name)
 	if apierrors.IsNotFound(err) {
 		log.Printf("6 reconcile      finds no ReplicaSet %s", key)
-		return nil // deleting its Pods is the garbage collector's job
+		return nil // the garbage collector deletes its Pods
 	}
 	if err != nil {
 		return err
@@ -238,7 +248,7 @@ func (c *controller) reconcile(ctx context.Context, key cache.ObjectName) error 
 	if err != nil {
 		return err
 	}
-	pods := int32(len(podKeys)) // also those that are being deleted, which still hold their names
+	pods := int32(len(podKeys)) // includes terminating Pods, whose names are still in use
 	log.Printf("6 reconcile      reads spec.replicas=%d status.replicas=%d pods=%d", *rs.Spec.Replicas, rs.Status.Replicas, pods)
 
 	switch {
@@ -252,7 +262,8 @@ func (c *controller) reconcile(ctx context.Context, key cache.ObjectName) error 
 	}
 }
 
-// Step 7: the clientset writes to the API server. The cache learns of that only through step 1.
+// Step 7: the clientset writes to the API server. The change reaches the cache only through the
+// watch in step 1.
 
 func (c *controller) updateStatus(ctx context.Context, rs *appsv1.ReplicaSet, pods int32) error {
 	rs = rs.DeepCopy()
@@ -278,7 +289,8 @@ func (c *controller) createPod(ctx context.Context, rs *appsv1.ReplicaSet, podKe
 	return err
 }
 
-// firstFreeName returns the first of web-0, web-1 and so on that is not among podKeys.
+// firstFreeName returns the first Pod name that is not in podKeys. For a ReplicaSet named web, it
+// tries web-0, web-1 and so on.
 func firstFreeName(rs *appsv1.ReplicaSet, podKeys []string) string {
 	for i := 0; ; i++ {
 		name := fmt.Sprintf("%s-%d", rs.Name, i)
@@ -288,7 +300,7 @@ func firstFreeName(rs *appsv1.ReplicaSet, podKeys []string) string {
 	}
 }
 
-// describe names what an event or a delta holds.
+// describe formats the object of a watch event or a delta for the log.
 func describe(obj any) string {
 	switch obj := obj.(type) {
 	case *appsv1.ReplicaSet:

@@ -20,7 +20,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
-// The process may list blogs, which are not installed, but not Secrets.
+// The process is allowed to list blogs, whose CRD is not installed. It is not allowed to list
+// Secrets.
 const account = `
 apiVersion: v1
 kind: ServiceAccount
@@ -187,7 +188,8 @@ func (f *fixture) waitForChildren(want map[string]string) {
 	})
 }
 
-// waitForController waits until the metrics show a controller and the informer of its parents, or neither.
+// waitForController waits until the metrics show both a controller and its parent informer, or
+// until they show neither.
 func (f *fixture) waitForController(name string, want bool) {
 	f.Helper()
 	poll.Eventually(f, "the metrics of "+name, func() error {

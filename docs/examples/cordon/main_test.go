@@ -24,7 +24,7 @@ metadata: {name: labeled, labels: {example.com/maintenance: kernel}}
 spec: {unschedulable: false}
 `
 
-// It runs as on a laptop, without leader election and canary.
+// The controller runs without leader election and without the canary, as it would on a laptop.
 func TestCordon(t *testing.T) {
 	ctx, cp := t.Context(), controlplane.ForTest(t, controlplane.Config{})
 	kube := kubernetes.NewForConfigOrDie(cp.Config())

@@ -19,7 +19,9 @@ func TestSweepCordon(t *testing.T) {
 		Controller: func(ctx context.Context, config *rest.Config) error {
 			return run(ctx, &manager.Options{Name: "cordon", Config: config, DisableLeaderElection: true, DisableCanary: true})
 		},
-		ControlPlane: controlplane.ForTest(t, controlplane.Config{}), // in a full one, other controllers would write to the Node
+		// Use a minimal control plane. In a full control plane, other controllers would write to
+		// the Node.
+		ControlPlane: controlplane.ForTest(t, controlplane.Config{}),
 		ClusterWide:  true,
 		Steps: []sweep.Step{
 			{Apply: node + "spec: {}}", Want: node + "spec: {unschedulable: true}}"},

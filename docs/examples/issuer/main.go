@@ -1,5 +1,6 @@
-// Command issuer gives each ServiceAccount with the label example.com/token a Secret. It is plain client-go, and has a bug on
-// purpose, which docs/sweep.md finds and fixes.
+// Command issuer creates a Secret for each ServiceAccount that has the label example.com/token. It
+// uses only client-go. It contains a deliberate bug, and docs/sweep.md shows how to find and fix
+// it.
 package main
 
 import (

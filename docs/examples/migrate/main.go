@@ -1,5 +1,5 @@
-// Command migrate is an ordinary client-go controller with a generated SharedInformerFactory. It prints every change of
-// a Foo. Its only use of Steadwatch is the call of adapter.Register.
+// Command migrate is an ordinary client-go controller with a generated SharedInformerFactory. It
+// prints every change to a Foo. It uses Steadwatch in only one place, the call to adapter.Register.
 package main
 
 import (
@@ -39,7 +39,7 @@ func run(ctx context.Context, config *rest.Config, printf func(string, ...any)) 
 	if err != nil {
 		return err
 	}
-	foos := factory.Example().V1().Foos() // from here on, it is client-go as usual
+	foos := factory.Example().V1().Foos() // the remaining code is ordinary client-go
 
 	queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]())
 	context.AfterFunc(ctx, queue.ShutDown)
@@ -61,7 +61,9 @@ func run(ctx context.Context, config *rest.Config, printf func(string, ...any)) 
 	}
 	factory.Start(ctx.Done())
 	defer factory.Shutdown()
-	factory.WaitForCacheSync(ctx.Done()) // fails only if ctx is canceled, which also shuts down the queue
+	// The result can be ignored. Waiting fails only if ctx is canceled, which also shuts down the
+	// queue.
+	factory.WaitForCacheSync(ctx.Done())
 
 	for {
 		key, shutdown := queue.Get()

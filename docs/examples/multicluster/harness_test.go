@@ -22,7 +22,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
 
-// harness runs the example on one API server, which also plays the other clusters.
+// harness runs the example against one API server, which also simulates the other clusters.
 type harness struct {
 	*testing.T
 	plane   *controlplane.ControlPlane
@@ -30,7 +30,8 @@ type harness struct {
 	manager *manager.Manager
 }
 
-// cluster is a namespace of that API server behind a proxy, which is the only address that its kubeconfig has.
+// cluster simulates another cluster with a namespace of the same API server. Its kubeconfig points
+// to a proxy in front of that server.
 type cluster struct {
 	name, namespace string
 	proxy           *faultproxy.Proxy
@@ -93,7 +94,7 @@ func (h *harness) set(namespace, name, label, value string) {
 	h.must(err)
 }
 
-// values has the value of each ConfigMap of a cluster.
+// values holds the value of each ConfigMap in a cluster.
 type values map[string]string
 
 func (h *harness) waitForValues(want values, clusters ...cluster) {
@@ -138,8 +139,8 @@ func (c cluster) staleSeries(value int) string {
 	return fmt.Sprintf(format, c.name, c.namespace, value)
 }
 
-// testOutage has one of three clusters go down and come back. Within the two minutes that poll.Eventually allows, the metric and
-// explain must name it.
+// testOutage takes one of three clusters down and brings it back. The metric and the explain
+// endpoint must name that cluster within the two minutes that poll.Eventually allows.
 func testOutage(t *testing.T, takeDown func(*faultproxy.Proxy) (bringUp func() error)) {
 	h := start(t)
 	east, west, north := h.join("east"), h.join("west"), h.join("north")

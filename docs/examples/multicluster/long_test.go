@@ -8,7 +8,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
-// The cluster accepts connections and requests, and answers none.
+// The cluster accepts connections and requests, but never responds.
 func TestClusterFreezes(t *testing.T) {
 	testOutage(t, func(proxy *faultproxy.Proxy) func() error {
 		lift := proxy.Add(faultproxy.Rule{Freeze: true})

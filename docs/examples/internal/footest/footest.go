@@ -1,4 +1,4 @@
-// Package footest is the test of the example migrate.
+// Package footest contains the test logic for the example in docs/examples/migrate.
 package footest
 
 import (
@@ -17,8 +17,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// CheckOutput starts run on an API server that holds an undecodable Foo, so that client-go's informer would never sync.
-// run must print each change, and return nil when its context is canceled.
+// CheckOutput tests that the controller started by run prints every change to a Foo. The test's API
+// server holds a Foo that cannot be decoded, which would prevent a client-go informer from syncing.
+// run must return nil when its context is canceled.
 func CheckOutput(t *testing.T, run func(context.Context, *rest.Config, func(string, ...any)) error) {
 	ctx, cp := t.Context(), controlplane.ForTest(t, controlplane.Config{})
 	must := func(err error) {
@@ -27,7 +28,7 @@ func CheckOutput(t *testing.T, run func(context.Context, *rest.Config, func(stri
 			t.Fatal(err)
 		}
 	}
-	store := func(name, replicas string) { // directly in etcd, which bypasses validation
+	store := func(name, replicas string) { // writes directly to etcd to bypass validation
 		_, err := cp.EtcdPut(ctx, "/registry/example.com/foos/default/"+name, fmt.Appendf(nil, `{
 			"apiVersion": "example.com/v1", "kind": "Foo",
 			"metadata": {"namespace": "default", "name": %[1]q, "uid": %[1]q},
