@@ -122,7 +122,7 @@ func newListWatch(connection *apiserver.Connection, example Object, resource sch
 // newInformer creates an Informer that gets its objects from source. It sets up client-go's
 // informer, the cache of this process's writes, and the consistency checker.
 func newInformer(source *listWatch, config *rest.Config, o Options) *Informer {
-	i := &Informer{source: source, cluster: o.Cluster, unsettled: assume.NewUnsettled(), toHandlerObject: lastGood}
+	i := &Informer{source: source, cluster: o.Cluster, uncertain: assume.NewUncertainKeys(), toHandlerObject: lastGood}
 	i.selector, _ = labels.Parse(o.LabelSelector) // already validated
 	if o.NotifyUndecodable {
 		i.toHandlerObject = source.decoder.metadataIfUndecodable

@@ -71,7 +71,7 @@ func (i *Informer) run(runContext context.Context) {
 	i.background.Go(func() { i.source.client.RunProbes(ctx) })
 	i.background.Go(func() { i.runConsistencyChecks(ctx) })
 	i.background.Go(func() { i.checker.RunConfirmations(ctx) })
-	i.background.Go(func() { i.unsettled.Run(ctx, i.readBackKey) })
+	i.background.Go(func() { i.uncertain.Run(ctx, i.readBackKey) })
 	i.sharedIndexInformer.RunWithContext(ctx)
 	// Do not defer this call. A deferred Wait would block a panic, and the process would keep
 	// running with a dead informer.

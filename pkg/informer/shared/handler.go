@@ -45,8 +45,8 @@ func (h *handler) registerUntil(ctx context.Context) {
 	})
 }
 
-// isBehind reports whether the informer has synced, and the handler has not received all of its initial list yet.
-func (h *handler) isBehind() bool {
+// awaitsInitialList reports whether the informer has synced, and the handler has not received all of its initial list yet.
+func (h *handler) awaitsInitialList() bool {
 	registration := h.registration.Load()
 	return h.informer.HasSynced() && (registration == nil || !(*registration).HasSynced())
 }

@@ -45,7 +45,7 @@ func collect[T any](g *group, query func(cache.Indexer) ([]T, error)) (all []T, 
 		}
 		all = append(all, results...)
 	}
-	return all, g.invalid
+	return all, g.validationErr
 }
 
 // collectAll is collect for a query that cannot fail.
@@ -75,7 +75,7 @@ func (x indexer) ListIndexFuncValues(name string) []string {
 }
 
 func (x indexer) GetIndexers() cache.Indexers {
-	if x.group.invalid != nil {
+	if x.group.validationErr != nil {
 		return x.group.options.Indexers
 	}
 	return x.group.informers[0].GetIndexer().GetIndexers()
@@ -83,7 +83,7 @@ func (x indexer) GetIndexers() cache.Indexers {
 
 // AddIndexers goes on after an error. If two callers add the same index at once, each can then use it when its call returns.
 func (x indexer) AddIndexers(indexers cache.Indexers) error {
-	err := x.group.invalid
+	err := x.group.validationErr
 	for _, i := range x.group.informers {
 		err = cmp.Or(err, i.AddIndexers(indexers))
 	}
@@ -126,7 +126,7 @@ func (x indexer) Bookmark(version string) {
 }
 
 func (x indexer) Replace(items []any, version string) error {
-	err := x.group.invalid
+	err := x.group.validationErr
 	for _, i := range x.group.informers {
 		isElsewhere := func(o any) bool {
 			own, _ := x.group.informerFor(o.(informer.Object).GetNamespace()) // nil if no informer watches it

@@ -82,7 +82,7 @@ func (c Client) List(ctx context.Context, expected int, decode DecodeFunc,
 		}
 
 		onError(err)
-		if isContinueTokenUseless(err, delay) {
+		if shouldRestartList(err, delay) {
 			list = &internalversion.List{} // start over
 		}
 		if received := int64(len(page.Items)); received > 0 || apierrors.IsTimeout(err) {
@@ -101,9 +101,9 @@ func nextPageSize(previous int64, took time.Duration) int64 {
 	return min(int64(float64(previous)*growth)+1, maxPageSize)
 }
 
-// isContinueTokenUseless reports whether the token has expired, or is still rejected when the backoff has reached its maximum,
+// shouldRestartList reports whether the token has expired, or is still rejected when the backoff has reached its maximum,
 // as it is after a restore of etcd.
-func isContinueTokenUseless(err error, backoff time.Duration) bool {
+func shouldRestartList(err error, backoff time.Duration) bool {
 	isRejected := isAPIError(err) && !apierrors.IsTooManyRequests(err)
 	return apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || (isRejected && backoff == maxRetryDelay)
 }
@@ -145,7 +145,7 @@ func (c Client) ListOne(ctx context.Context, key cache.ObjectName, visit func(wi
 // openList sends one LIST request.
 func (c Client) openList(ctx context.Context, o metav1.ListOptions) (io.ReadCloser, error) {
 	ctx, idle := startIdleTimer(ctx, responseTimeout, (*idleTimer).closeConn)
-	body, err := idle.guard(c.get(ctx, o))
+	body, err := idle.wrapResponse(c.get(ctx, o))
 	if err != nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ type Connection struct {
 	dialer      *connrotation.Dialer // knows the open TCP connections
 	openWatches atomic.Int32
 	silentConn  atomic.Pointer[net.Conn] // the latest TCP connection that was closed because of a silent watch
-	prober      chan struct{}            // a lock, held by the Client that sends the next probe
+	probeLock   chan struct{}            // a lock, held by the Client that sends the next probe
 
 	mu    sync.Mutex
 	probe probeState
@@ -76,7 +76,7 @@ func Connect(config *rest.Config, version schema.GroupVersion) (*Connection, err
 	if config.Dial == nil {
 		config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext // as client-go does
 	}
-	c := &Connection{Host: config.Host, dialer: connrotation.NewDialer(config.Dial), prober: make(chan struct{}, 1)}
+	c := &Connection{Host: config.Host, dialer: connrotation.NewDialer(config.Dial), probeLock: make(chan struct{}, 1)}
 	config.Dial = c.dial
 	client, err := rest.RESTClientFor(config)
 	if err != nil {
@@ -158,9 +158,9 @@ func (c Client) RunProbes(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-		case c.Connection.prober <- struct{}{}:
+		case c.Connection.probeLock <- struct{}{}:
 			c.probeWhenDue(ctx)
-			<-c.Connection.prober
+			<-c.Connection.probeLock
 		}
 	}
 }
@@ -189,12 +189,12 @@ func (c Client) probe(ctx context.Context, timeout time.Duration) error {
 	// With a selector, the server might scan all objects for a match. The field selector stays, because RBAC may require it.
 	c.LabelSelector, c.ShardSelector = "", ""
 	requestCtx, idle := startIdleTimer(ctx, timeout, func(*idleTimer) {})
-	body, err := idle.guard(c.get(requestCtx, metav1.ListOptions{Limit: 1}))
+	body, err := idle.wrapResponse(c.get(requestCtx, metav1.ListOptions{Limit: 1}))
 	if err == nil {
 		_, err = io.Copy(io.Discard, body)
 		body.Close()
 	}
-	if isRefusal(err) {
+	if isInvalidOrDenied(err) {
 		return nil // that says nothing about the server, and lists report it
 	}
 	// A server that is overloaded would reject the next watch too, but keeps serving those that are open.
@@ -205,7 +205,7 @@ func (c Client) probe(ctx context.Context, timeout time.Duration) error {
 	return err
 }
 
-// isRefusal reports whether the API server has responded, and objects to the request itself.
-func isRefusal(err error) bool {
+// isInvalidOrDenied reports whether the API server has responded, and objects to the request itself.
+func isInvalidOrDenied(err error) bool {
 	return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || apierrors.IsBadRequest(err)
 }

@@ -56,7 +56,7 @@ func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout tim
 	for attempt := 1; ; attempt++ {
 		requestCtx, idle := startIdleTimer(ctx, idleTimeout, c.Connection.closeSilent)
 		w := &Watch{start: time.Now(), connection: c.Connection, idle: idle, silentConnAtStart: c.Connection.silentConn.Load()}
-		body, err := idle.guard(c.get(requestCtx, o))
+		body, err := idle.wrapResponse(c.get(requestCtx, o))
 		if err == nil {
 			w.body, w.reader = body, bufio.NewReader(watchBody{body})
 			c.Connection.openWatches.Add(1)

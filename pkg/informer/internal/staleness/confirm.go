@@ -65,7 +65,7 @@ func (c *Checker) confirm(ctx context.Context) bool {
 	briefly, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	if pollUntil(briefly, hasCaughtUp) {
-		c.tracker.recordMatch(live.ResourceVersion)
+		c.tracker.recordConfirmation(live.ResourceVersion)
 		return true
 	}
 	klog.FromContext(ctx).Info("Cache is behind, relisting")
@@ -89,16 +89,16 @@ func isBehind(before, now, listed Versions, listVersion string) bool {
 // relistAndWait returns true once a new list has reached the store or has found the resource not served, or false if ctx is
 // canceled first.
 func (c *Checker) relistAndWait(ctx context.Context) bool {
-	start, wantedList := time.Now(), c.tracker.requestRelist()
+	start, requiredList := time.Now(), c.tracker.requestRelist()
 	var s Snapshot
 	hasListed := func() bool {
 		s = c.tracker.Snapshot()
-		return s.completedList >= wantedList || s.NotFoundAt.After(start)
+		return s.completedList >= requiredList || s.NotFoundAt.After(start)
 	}
 	if !pollUntil(ctx, hasListed) {
 		return false
 	}
-	return s.completedList < wantedList || c.waitForStore(ctx, s.listVersion)
+	return s.completedList < requiredList || c.waitForStore(ctx, s.listVersion)
 }
 
 // waitForStore returns true once the list that the Reflector has just received is in the store, or false if ctx is canceled first.

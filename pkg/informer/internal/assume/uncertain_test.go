@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-func TestReadThatStartedBeforeAWriteDoesNotSettleIt(t *testing.T) {
+func TestReadThatStartedBeforeAWriteDoesNotResolveIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		u, a := NewUnsettled(), "a"
+		u, a := NewUncertainKeys(), "a"
 		go u.Run(t.Context(), func(context.Context, string) error {
 			time.Sleep(2 * time.Second)
 			return nil
@@ -20,14 +20,14 @@ func TestReadThatStartedBeforeAWriteDoesNotSettleIt(t *testing.T) {
 		time.Sleep(time.Second)
 		<-u.Add(a)
 		if got, want := time.Since(start), 4*time.Second; got != want || u.Has(a) {
-			t.Errorf("got the key settled after %v (still unsettled: %t), want it after two reads, %v", got, u.Has(a), want)
+			t.Errorf("got the key resolved after %v (still uncertain: %t), want it after two reads, %v", got, u.Has(a), want)
 		}
 	})
 }
 
 func TestKeyThatCannotBeReadHoldsUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		u, bad, good := NewUnsettled(), "bad", "good"
+		u, bad, good := NewUncertainKeys(), "bad", "good"
 		go u.Run(t.Context(), func(_ context.Context, key string) error {
 			if key == bad {
 				return errors.New("refused")
@@ -39,7 +39,7 @@ func TestKeyThatCannotBeReadHoldsUpNoOther(t *testing.T) {
 		u.Add(good)
 		time.Sleep(2 * maxReadDelay)
 		if !u.Has(bad) || u.Has(good) {
-			t.Errorf("got bad unsettled: %t, and good unsettled: %t, want only bad", u.Has(bad), u.Has(good))
+			t.Errorf("got bad uncertain: %t, and good uncertain: %t, want only bad", u.Has(bad), u.Has(good))
 		}
 	})
 }
