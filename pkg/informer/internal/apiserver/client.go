@@ -1,19 +1,29 @@
-// Package apiserver answers one question: how do I get a response, and when do I give up on a connection? It sends LIST
-// and WATCH requests, and knows nothing of Go types or of caches.
+// Package apiserver sends an informer's LIST and WATCH requests. It retries failed requests, and
+// replaces connections that stop responding. It does not depend on the Go types of the objects or
+// on caches.
+//
+// [Connect] creates a [Connection], and a [Client] uses that Connection to list and watch one
+// resource.
 //
 // # Contract
 //
-//   - Every list is a consistent read. [Client.List] returns a complete one, and retries until it has.
-//   - No request waits forever. A list may deliver nothing for 90 seconds, and a watch for its idle timeout. The
-//     connection is closed then, so the next request gets a new one.
-//   - A healthy watch ends before its idle timeout, however quiet the resource is.
-//   - While [Client.RunProbes] runs, an HTTP/2 connection to an API server that has lost etcd is closed within 95
-//     seconds. If the next one is no better, [Connection.Err] reports that within 20 more, until a consistent read succeeds.
+//   - Every list is a consistent read. [Client.List] retries until it can return a complete list.
+//   - No request hangs forever. A list fails if it receives no data for 90 seconds, and a watch
+//     ends if it receives no data for its idle timeout. The connection is then closed, so that the
+//     next request opens a new connection.
+//   - A healthy watch ends before its idle timeout, even if no object changes.
+//   - [Client.RunProbes] detects an API server that can no longer reach etcd, and closes the HTTP/2
+//     connection to it within 95 seconds. If the new connection has the same problem,
+//     [Connection.Err] returns an error within another 20 seconds. The error is cleared when a
+//     consistent read succeeds.
 //
 // # Limits
 //
-// Over HTTP/1.1, a probe tests only its own connection. If the config has a Transport, closing a connection also fails the
-// requests that other clients have in flight on it.
+// With HTTP/1.1, each request in flight uses a separate connection, and a probe tests only the
+// connection that it uses.
+//
+// If the rest.Config sets Transport, connections are shared with other clients. Closing a
+// connection then also fails the requests that those clients have in flight on it.
 package apiserver
 
 import (
@@ -33,8 +43,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
 )
 
-// A page is decoded as it arrives, so its size does not matter for memory. It matters for time, because the API
-// server ends a response after 60 seconds. Pages start small and grow until one takes pageDuration.
+// These constants control the page size of a list. The size does not affect memory use, because a
+// page is decoded as it arrives. It is limited by time instead, because the API server ends a
+// response after 60 seconds. Pages start small and grow until a page takes pageDuration.
 const (
 	firstPageSize = 10
 	maxPageSize   = 50_000
@@ -42,27 +53,33 @@ const (
 	pageDuration  = 30 * time.Second
 )
 
-// The backoff of failed requests. Jitter can double a delay, to 30 seconds. The Reflector's own reaches a minute.
+// The initial and the maximum backoff for failed requests. Jitter can double a delay, so the
+// longest delay is 30 seconds. For comparison, the Reflector's backoff reaches a minute.
 const (
 	baseRetryDelay = time.Second
 	maxRetryDelay  = 15 * time.Second
 )
 
-// Client lists and watches one resource. It has no state.
+// Client lists and watches one resource. It holds only configuration, so it can be copied.
 type Client struct {
 	Connection                                  *Connection
 	Resource, Namespace                         string
 	LabelSelector, FieldSelector, ShardSelector string
-	Protobuf, MetadataOnly                      bool // the default is whole objects in JSON
+	// Protobuf requests protobuf instead of JSON. MetadataOnly requests PartialObjectMetadata
+	// instead of whole objects.
+	Protobuf, MetadataOnly bool
 }
 
-// DecodeFunc returns what to keep of an item of a list, or nil to omit it.
+// DecodeFunc decodes one item of a list. It returns the object to add to the result, or nil to skip
+// the item.
 type DecodeFunc func(wire.Raw) runtime.Object
 
-// List returns the current objects. Its first page has room for the expected number, which may be 0. It
-// calls onError for every failed request, and retries with backoff until ctx is canceled.
+// List returns all current objects, fetching them in pages. expected is the approximate number of
+// objects, or 0 if that is unknown. It determines the size of the first page. List calls onError
+// for every failed request, and retries with backoff until ctx is canceled.
 //
-// It never names a resourceVersion: the one that the Reflector knows may be from before a restore of etcd.
+// List never sets a resourceVersion in its requests, because the Reflector's last known
+// resourceVersion may be from before a restore of etcd.
 func (c Client) List(ctx context.Context, expected int, decode DecodeFunc,
 	onError func(error)) (*internalversion.List, error) {
 	list := &internalversion.List{}
@@ -86,7 +103,7 @@ func (c Client) List(ctx context.Context, expected int, decode DecodeFunc,
 			list = &internalversion.List{} // start over
 		}
 		if received := int64(len(page.Items)); received > 0 || apierrors.IsTimeout(err) {
-			limit = max(received*3/4, 1) // the page may have taken too long
+			limit = max(received*3/4, 1) // use smaller pages, in case this page took too long
 		}
 		if !sleep(ctx, wait.Jitter(delay, 1)) {
 			return nil, err
@@ -95,20 +112,23 @@ func (c Client) List(ctx context.Context, expected int, decode DecodeFunc,
 	}
 }
 
-// nextPageSize returns the size of a page that should take pageDuration, given how long one of the previous size took.
+// nextPageSize returns the size for the next page of a list, given the size and the duration of the
+// previous page. It scales the size so that the next page takes about pageDuration.
 func nextPageSize(previous int64, took time.Duration) int64 {
 	growth := min(pageDuration.Seconds()/took.Seconds(), maxPageGrowth)
 	return min(int64(float64(previous)*growth)+1, maxPageSize)
 }
 
-// shouldRestartList reports whether the token has expired, or is still rejected when the backoff has reached its maximum,
-// as it is after a restore of etcd.
+// shouldRestartList reports whether a paginated list must start over from the first page after err.
+// That is the case if the continue token expired. It is also the case if the API server still
+// rejects the request at the maximum backoff, which happens after a restore of etcd.
 func shouldRestartList(err error, backoff time.Duration) bool {
 	isRejected := isAPIError(err) && !apierrors.IsTooManyRequests(err)
 	return apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || (isRejected && backoff == maxRetryDelay)
 }
 
-// listPage returns one page, or with an error the items that arrived before it.
+// listPage fetches one page of a list. If it fails, it returns the error together with the items
+// that it received so far.
 func (c Client) listPage(ctx context.Context, o metav1.ListOptions, decode DecodeFunc) (internalversion.List, error) {
 	var page internalversion.List
 	body, err := c.openList(ctx, o)
@@ -125,8 +145,11 @@ func (c Client) listPage(ctx context.Context, o metav1.ListOptions, decode Decod
 	return page, err
 }
 
-// ListOne lists the object with a key, if it matches the selectors, and returns the resourceVersion of that list. Unlike
-// a GET, that needs no other permission than an informer has. It does not retry.
+// ListOne reads the object with the given key, and calls visit if the object exists and matches the
+// Client's selectors. It returns the resourceVersion of the list response, and does not retry.
+//
+// It sends a LIST request instead of a GET, so that it needs only the permissions that an informer
+// already has.
 func (c Client) ListOne(ctx context.Context, key cache.ObjectName, visit func(wire.Raw)) (resourceVersion string, _ error) {
 	c.Namespace = key.Namespace
 	if c.FieldSelector != "" {
@@ -152,8 +175,9 @@ func (c Client) openList(ctx context.Context, o metav1.ListOptions) (io.ReadClos
 	return listBody{body, c.Connection}, nil
 }
 
-// listBody postpones probes for as long as it delivers. A probe might time out behind a large list, and would then close
-// the connection of that list.
+// listBody wraps the body of a list response, and postpones the connection's next probe (a periodic
+// health check) whenever data arrives. Otherwise a probe could time out behind a large list, and
+// close the connection that the list is using.
 type listBody struct {
 	io.ReadCloser
 	connection *Connection
@@ -173,12 +197,14 @@ func (c Client) get(ctx context.Context, o metav1.ListOptions) (io.ReadCloser, e
 	o.FieldSelector = c.FieldSelector
 	o.ShardSelector = c.ShardSelector
 
-	// The callers retry. client-go would wait for as long as a Retry-After header says, and report nothing.
+	// Disable client-go's retries, because the callers retry. client-go would wait for as long as a
+	// Retry-After header says, without reporting the error.
 	return c.Connection.rest.Get().Namespace(c.Namespace).Resource(c.Resource).MaxRetries(0).
 		SetHeader("Accept", c.accept(o.Watch)).VersionedParams(&o, metav1.ParameterCodec).Stream(ctx)
 }
 
-// accept returns the Accept header of a request. Plain JSON comes last, because every server has it.
+// accept returns the Accept header for a request. Plain JSON is always listed last as a fallback,
+// because every server supports it.
 func (c Client) accept(isWatch bool) string {
 	const protobuf, json = runtime.ContentTypeProtobuf, runtime.ContentTypeJSON
 	switch {
@@ -194,12 +220,13 @@ func (c Client) accept(isWatch bool) string {
 	return json
 }
 
-// isAPIError reports whether err is a response, as opposed to a failure of the connection.
+// isAPIError reports whether err is an error response from the server, as opposed to a connection
+// failure.
 func isAPIError(err error) bool {
 	return errors.As(err, new(*apierrors.StatusError))
 }
 
-// sleep returns false as soon as ctx is canceled.
+// sleep waits for delay and returns true. It returns false early if ctx is canceled.
 func sleep(ctx context.Context, delay time.Duration) bool {
 	select {
 	case <-ctx.Done():

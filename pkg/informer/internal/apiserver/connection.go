@@ -22,59 +22,75 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// MaxClients is how many Clients may share a Connection, each with a watch and a list. The API server allows 100 streams.
-// Beyond that, Go would open further TCP connections, which a probe does not reach.
+// MaxClients is the maximum number of Clients that can share a Connection. Each Client can have a
+// watch and a list open, and the API server allows 100 streams per HTTP/2 connection. With more
+// streams, Go would open additional TCP connections, which the probes would not test.
 const MaxClients = 50
 
 const (
-	// probeInterval is the longest time without a consistent read on a connection.
+	// probeInterval is how long a connection can go without a consistent read before a probe is
+	// sent.
 	probeInterval = 84 * time.Second
-	// The timeout of a probe grows by half with each failure, until an API server that is only slow can meet it.
+	// The timeout of a probe starts at firstProbeTimeout and grows by 50% after each failure, up to
+	// maxProbeTimeout. This lets a slow but healthy API server pass eventually.
 	firstProbeTimeout = 10 * time.Second
 	maxProbeTimeout   = time.Minute
 )
 
-// Connection is one HTTP/2 connection to an API server, which is opened again when needed. With HTTP/1.1 it is one for
-// each request in flight, and a probe says nothing about the others. It is safe for concurrent use.
+// Connection manages one HTTP/2 connection to an API server, and reconnects when necessary. It is
+// safe for concurrent use.
+//
+// With HTTP/1.1, each request in flight uses a separate TCP connection. The health checks of
+// Client.RunProbes then test only the TCP connection that they happen to use.
 type Connection struct {
-	// Host is that of the config.
+	// Host is the Host of the rest.Config that was passed to Connect.
 	Host string
 
 	rest        *rest.RESTClient
-	users       atomic.Int32 // calls of Acquire without a Release
+	users       atomic.Int32 // the number of Acquire calls that are not released yet
 	isClosed    atomic.Bool
-	dialer      *connrotation.Dialer // knows the open TCP connections
+	dialer      *connrotation.Dialer // tracks the open TCP connections
 	openWatches atomic.Int32
-	silentConn  atomic.Pointer[net.Conn] // the latest TCP connection that was closed because of a silent watch
-	probeLock   chan struct{}            // a lock, held by the Client that sends the next probe
+	// silentConn is the TCP connection that was most recently closed because of a silent watch.
+	silentConn atomic.Pointer[net.Conn]
+	// probeLock is a channel used as a mutex. The Client that holds it sends the next probe.
+	probeLock chan struct{}
 
 	mu    sync.Mutex
 	probe probeState
 }
 
-// probeState starts over whenever a consistent read succeeds.
+// probeState holds the schedule and the recent failures of a Connection's probes (periodic health
+// checks). It is reset whenever a consistent read succeeds.
 type probeState struct {
-	due      time.Time
-	timeout  time.Duration // of the next probe
-	delay    time.Duration // between that probe and the one after it, if it fails
-	failures int
-	err      error // of the latest failure
+	due      time.Time     // when the next probe is sent
+	timeout  time.Duration // the timeout of the next probe
+	delay    time.Duration // the backoff if the next probe fails
+	failures int           // consecutive failures
+	err      error         // the error of the latest failed probe
 }
 
-// Connect returns a Connection that no other client of config shares, unless config has a Transport. It sends no request.
+// Connect returns a Connection for the given API group and version. It does not send a request. The
+// Connection uses its own TCP connections, unless config.Transport is set. In that case they are
+// shared with the other users of the Transport.
 func Connect(config *rest.Config, version schema.GroupVersion) (*Connection, error) {
 	config = rest.CopyConfig(config)
 	config.GroupVersion = &version
 	config.APIPath = dynamic.LegacyAPIPathResolverFunc(version.WithKind(""))
-	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion() // decodes only error responses
+	// The serializer is used only to decode error responses.
+	config.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
 	config.UserAgent = cmp.Or(config.UserAgent, rest.DefaultKubernetesUserAgent())
-	config.Timeout, config.RateLimiter, config.QPS = 0, nil, -1 // watches are long, and must not wait behind writes
+	// Disable the timeout, because watches run for a long time. Disable rate limiting, so that
+	// lists and watches do not wait behind writes.
+	config.Timeout, config.RateLimiter, config.QPS = 0, nil, -1
 	if config.Proxy == nil {
-		// client-go shares connections between equal configs, unless they set Proxy. We may have to close ours.
+		// client-go shares connections between equal configs, unless they set Proxy. Set it to get
+		// connections that can be closed without affecting other clients.
 		config.Proxy = http.ProxyFromEnvironment
 	}
 	if config.Dial == nil {
-		config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext // as client-go does
+		// These are client-go's default settings.
+		config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext
 	}
 	c := &Connection{Host: config.Host, dialer: connrotation.NewDialer(config.Dial), probeLock: make(chan struct{}, 1)}
 	config.Dial = c.dial
@@ -87,7 +103,9 @@ func Connect(config *rest.Config, version schema.GroupVersion) (*Connection, err
 	return c, nil
 }
 
-// dial closes a TCP connection that is established after the last Release. Go goes on dialing when the request is canceled.
+// dial opens a TCP connection. If the last Release happened in the meantime, dial closes the new
+// connection and returns net.ErrClosed. This can happen because Go continues to dial after a
+// request is canceled.
 func (c *Connection) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := c.dialer.DialContext(ctx, network, address)
 	if err == nil && c.isClosed.Load() {
@@ -100,8 +118,9 @@ func (c *Connection) dial(ctx context.Context, network, address string) (net.Con
 // Acquire keeps the connection open until the caller calls Release.
 func (c *Connection) Acquire() { c.users.Add(1) }
 
-// Release undoes an Acquire. The last one closes the TCP connections for good, unless they are those of the config's Transport.
-// Go would keep them for 90 seconds.
+// Release undoes one call to Acquire. The last Release closes the TCP connections permanently,
+// because Go would otherwise keep them open for 90 seconds. It does not close connections that
+// belong to a custom Transport in the rest.Config.
 func (c *Connection) Release() {
 	if c.users.Add(-1) == 0 {
 		c.isClosed.Store(true)
@@ -109,14 +128,16 @@ func (c *Connection) Release() {
 	}
 }
 
-// closeSilent closes the connection of a silent watch. A proxy may respond to HTTP/2 pings on a connection whose backend
-// is gone, and Go would reuse that connection forever.
+// closeSilent closes the TCP connection of a watch that reached its idle timeout. Canceling only
+// the request is not enough. A proxy can keep responding to HTTP/2 pings after it loses its
+// backend, and Go would then reuse the broken connection forever.
 func (c *Connection) closeSilent(watch *idleTimer) {
 	c.silentConn.Store(watch.conn.Load())
 	watch.closeConn()
 }
 
-// Err returns an error if two probes in a row have failed, and so a new connection has not helped.
+// Err returns an error if at least two consecutive health checks (see Client.RunProbes) failed. A
+// single failure is not reported, because reconnecting can fix it.
 func (c *Connection) Err() error {
 	if state := c.probeState(); state.failures >= 2 {
 		return fmt.Errorf("the API server serves no consistent read: %w", state.err)
@@ -130,6 +151,8 @@ func (c *Connection) probeState() probeState {
 	return c.probe
 }
 
+// recordRead records that a consistent read returned data. It clears earlier probe failures and
+// schedules the next probe.
 func (c *Connection) recordRead() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -148,12 +171,17 @@ func (c *Connection) recordFailedProbe(err error) {
 	}
 }
 
-// RunProbes makes sure, until ctx is canceled, that the connection leads to an API server that reaches etcd. One that
-// does not keeps its watches open, ends them on time and even sends bookmarks. Only a consistent read fails, and only a
-// new connection can get to another server.
+// RunProbes periodically checks that the API server behind the connection can still reach etcd.
+// Each check, called a probe, is a small consistent read. If a probe fails, the connection is
+// closed, so that the next connection can reach a different API server. RunProbes blocks until ctx
+// is canceled.
 //
-// The Clients of a Connection take turns, so together they send no more probes than one does, and a namespace
-// that cannot be listed does not speak for the others.
+// Watches cannot detect this failure. An API server that cannot reach etcd keeps its watches open,
+// ends them on time, and even sends bookmarks.
+//
+// Clients that share a Connection take turns to probe, so more Clients do not cause more probes.
+// Taking turns also keeps one namespace that cannot be listed from determining the result for all
+// namespaces.
 func (c Client) RunProbes(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
@@ -174,7 +202,7 @@ func (c Client) probeWhenDue(ctx context.Context) {
 		state = c.Connection.probeState() // a list may have postponed the probe
 	}
 	switch err := c.probe(ctx, state.timeout); {
-	case ctx.Err() != nil: // this process has ended the probe
+	case ctx.Err() != nil: // this process canceled the probe
 	case err == nil:
 		c.Connection.recordRead()
 	default:
@@ -183,10 +211,14 @@ func (c Client) probeWhenDue(ctx context.Context) {
 	}
 }
 
-// probe sends the smallest consistent read, and closes the connection if that fails.
+// probe checks that the API server can serve a consistent read, by listing the metadata of one
+// object. If that fails, it closes the TCP connection and returns the error. It keeps the
+// connection after a 429 response if watches are open on it. It ignores errors that are caused by
+// the request itself, such as Forbidden.
 func (c Client) probe(ctx context.Context, timeout time.Duration) error {
 	c.MetadataOnly = true
-	// With a selector, the server might scan all objects for a match. The field selector stays, because RBAC may require it.
+	// Remove the label and shard selectors, because the server might scan all objects to find a
+	// match. Keep the field selector, because RBAC rules may require it.
 	c.LabelSelector, c.ShardSelector = "", ""
 	requestCtx, idle := startIdleTimer(ctx, timeout, func(*idleTimer) {})
 	body, err := idle.wrapResponse(c.get(requestCtx, metav1.ListOptions{Limit: 1}))
@@ -195,9 +227,11 @@ func (c Client) probe(ctx context.Context, timeout time.Duration) error {
 		body.Close()
 	}
 	if isInvalidOrDenied(err) {
-		return nil // that says nothing about the server, and lists report it
+		// This error says nothing about the server's health, and regular lists report it.
+		return nil
 	}
-	// A server that is overloaded would reject the next watch too, but keeps serving those that are open.
+	// Keep the connection to an overloaded server. The server continues to serve the open watches,
+	// but would reject new watches.
 	isOverloaded := apierrors.IsTooManyRequests(err) && c.Connection.openWatches.Load() > 0
 	if err != nil && !isOverloaded && ctx.Err() == nil {
 		idle.closeConn()
@@ -205,7 +239,8 @@ func (c Client) probe(ctx context.Context, timeout time.Duration) error {
 	return err
 }
 
-// isInvalidOrDenied reports whether the API server has responded, and objects to the request itself.
+// isInvalidOrDenied reports whether err is a 400, 401, 403 or 404 response. These responses
+// indicate a problem with the request, not with the API server.
 func isInvalidOrDenied(err error) bool {
 	return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || apierrors.IsBadRequest(err)
 }

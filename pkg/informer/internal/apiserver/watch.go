@@ -19,20 +19,23 @@ import (
 )
 
 const (
-	// minWatchDuration is how long a watch without events must last to show that watches work.
+	// minWatchDuration is how long a watch without events must stay open to count as working.
 	minWatchDuration = 2 * time.Second
-	// minIdleTimeout leaves room for a watch of minWatchDuration. The API server counts in whole seconds.
+	// minIdleTimeout is the shortest idle timeout that allows a watch to last minWatchDuration. It
+	// adds a full second, because the API server accepts timeouts only in whole seconds.
 	minIdleTimeout = minWatchDuration + time.Second
 )
 
 var (
-	// ErrNoResponse means that not even the response headers of a watch have arrived within the idle timeout.
+	// ErrNoResponse is returned by Client.Watch if the response headers do not arrive within the
+	// idle timeout.
 	ErrNoResponse = errors.New("no response to a watch")
-	// ErrCannotOpen means that Client.Watch has run out of retries.
+	// ErrCannotOpen is returned by Client.Watch if all retries fail.
 	ErrCannotOpen = errors.New("cannot open a watch")
 )
 
-// Watch is an open watch. Next is for one goroutine; the other methods are safe for concurrent use.
+// Watch is an open watch request. Next must be called from only one goroutine. The other methods
+// are safe for concurrent use.
 type Watch struct {
 	body      io.Closer
 	reader    *bufio.Reader
@@ -41,14 +44,16 @@ type Watch struct {
 
 	connection        *Connection
 	idle              *idleTimer
-	silentConnAtStart *net.Conn // what connection.silentConn was then
+	silentConnAtStart *net.Conn // the value of connection.silentConn when the watch started
 }
 
-// Watch opens a watch, which the API server is asked to end just before the idle timeout. So even the watch of a quiet
-// resource shows within that time whether it works.
+// Watch opens a watch. If the watch receives no data for idleTimeout, its connection is closed.
+// Watch asks the API server to end the watch shortly before that timeout, so a healthy watch never
+// reaches it, even if no object changes.
 //
-// Watch calls onError for every failed request, unless the resource does not support watches. It retries after a
-// connection error for 15 to 30 seconds, and after a 429 for 45 to 90.
+// Watch calls onError for every failed request, except if the resource does not support watches. It
+// retries connection errors for 15 to 30 seconds, and 429 responses for 45 to 90 seconds. It does
+// not retry other errors.
 func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout time.Duration, onError func(error)) (*Watch, error) {
 	idleTimeout = max(idleTimeout, minIdleTimeout)
 	o.Watch, o.TimeoutSeconds = true, new(timeoutSeconds(idleTimeout))
@@ -79,12 +84,14 @@ func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout tim
 	}
 }
 
-// maxAttempts returns how often a watch that fails with err is requested.
+// maxAttempts returns the maximum number of attempts to open a watch that fails with err.
 func maxAttempts(err error) int {
 	switch {
 	case apierrors.IsTooManyRequests(err):
-		// The relist that follows adds to the load of a server that is overloaded, so it comes late. But it must come: a server
-		// whose watch cache cannot start, as with a dead conversion webhook, rejects each watch with a 429 and still serves lists.
+		// Retry for longer, because giving up causes a relist, which adds load to an overloaded
+		// server. But do give up eventually. A server whose watch cache cannot start rejects every
+		// watch with a 429 and still serves lists. That happens, for example, when a conversion
+		// webhook is down.
 		return 6
 	case isAPIError(err):
 		return 1
@@ -92,14 +99,18 @@ func maxAttempts(err error) int {
 	return 4
 }
 
-// timeoutSeconds is 27 or 28 for an idle timeout of 30 seconds. It varies, so that informers do not stay in step.
+// timeoutSeconds returns the server-side timeout for a watch, which is slightly shorter than
+// idleTimeout. For example, it returns 27 or 28 for an idle timeout of 30 seconds. The result is
+// randomized so that informers do not all renew their watches at the same time.
 func timeoutSeconds(idleTimeout time.Duration) int64 {
 	margin, jitter := idleTimeout/15, idleTimeout/30
 	longest, mostJitter := int64((idleTimeout-margin)/time.Second), int64(jitter/time.Second)
 	return longest - rand.N(mostJitter+1)
 }
 
-// Next returns the next event, or io.EOF however the watch has ended. Any other error means that the response is no watch.
+// Next blocks until the next event arrives and returns it. It returns io.EOF when the watch ends
+// for any reason, including a broken connection. Any other error means that the response is not a
+// valid watch stream.
 func (w *Watch) Next() (watch.EventType, wire.Raw, error) {
 	eventType, raw, err := wire.ReadEvent(w.reader)
 	if err == nil && eventType != watch.Error {
@@ -108,15 +119,17 @@ func (w *Watch) Next() (watch.EventType, wire.Raw, error) {
 	return eventType, raw, err
 }
 
-// Close must be called once. It ends the watch, and reports whether it has worked: it has not gone silent, and it has either
-// delivered something or stayed open for a while.
+// Close ends the watch and reports whether the watch worked. A watch worked if it delivered an
+// event or stayed open for at least minWatchDuration, and was not ended by an idle timeout. Close
+// must be called exactly once.
 func (w *Watch) Close() (worked bool) {
 	w.body.Close()
 	w.connection.openWatches.Add(-1)
 	return !w.WasSilent() && (w.delivered.Load() || time.Since(w.start) >= minWatchDuration)
 }
 
-// WasSilent reports whether an idle timeout has ended the watch: its own, or that of another watch on the same TCP connection.
+// WasSilent reports whether the watch was ended by an idle timeout. That includes the idle timeout
+// of another watch on the same TCP connection, because the timeout closes the whole connection.
 func (w *Watch) WasSilent() bool {
 	if w.idle.expired.Load() {
 		return true
@@ -125,6 +138,7 @@ func (w *Watch) WasSilent() bool {
 	if own == nil || silent == nil {
 		return false
 	}
-	// A connection that was closed before this watch began says nothing about it. Go hands one out until it has noticed that.
+	// Ignore a connection that was closed before this watch started. Go's transport can still
+	// assign a closed connection to new requests until it notices the closure.
 	return *own == *silent && silent != w.silentConnAtStart
 }
