@@ -8,16 +8,21 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-// The backoff of UncertainKeys.Run. There is one request at a time, so it can be short.
+// The initial and the maximum backoff of UncertainKeys.Run. They can be short, because Run sends
+// only one request at a time.
 const (
 	baseReadDelay = 100 * time.Millisecond
 	maxReadDelay  = 5 * time.Second
 )
 
-// UncertainKeys has the keys whose latest write may or may not have been applied. Nothing can be assumed about such a key
-// until a read from the API server has resolved it. It is safe for concurrent use.
+// UncertainKeys holds the keys of objects whose latest write has an unknown outcome, for example
+// because the request timed out. A key stays in the set until its object is read from the API
+// server again. Until then, the cached object cannot be trusted.
+//
+// UncertainKeys is safe for concurrent use.
 type UncertainKeys struct {
-	keys  sync.Map // the channel of the latest Add, by key
+	// keys maps each key to the channel that the latest call to Add returned for it.
+	keys  sync.Map
 	queue workqueue.TypedInterface[string]
 }
 
@@ -26,8 +31,9 @@ func NewUncertainKeys() *UncertainKeys {
 	return &UncertainKeys{queue: workqueue.NewTyped[string]()}
 }
 
-// Add adds a key until a read that starts after this call has succeeded. The channel is closed then, unless the key
-// has been added again.
+// Add adds key to the set and queues a read of its object. The key is removed when a read that
+// started after this call succeeds, and the returned channel is then closed. If the key is added
+// again before that, only the channel of the later call is closed.
 func (u *UncertainKeys) Add(key string) <-chan struct{} {
 	resolved := make(chan struct{})
 	u.keys.Store(key, resolved)
@@ -35,13 +41,14 @@ func (u *UncertainKeys) Add(key string) <-chan struct{} {
 	return resolved
 }
 
-// Has reports whether a key is uncertain.
+// Has reports whether key is in the set.
 func (u *UncertainKeys) Has(key string) bool {
 	_, found := u.keys.Load(key)
 	return found
 }
 
-// Run calls read for each key until it succeeds, one key at a time, and returns when ctx is canceled.
+// Run calls read for the keys in the set, one key at a time, until ctx is canceled. If read
+// succeeds, the key is removed from the set. If read fails, it is retried with backoff.
 func (u *UncertainKeys) Run(ctx context.Context, read func(context.Context, string) error) {
 	context.AfterFunc(ctx, u.queue.ShutDown)
 	delay := baseReadDelay
@@ -58,6 +65,8 @@ func (u *UncertainKeys) Run(ctx context.Context, read func(context.Context, stri
 	}
 }
 
+// readNext waits for the next key in the queue and calls read for it. If read fails, readNext
+// requeues the key and returns the error.
 func (u *UncertainKeys) readNext(ctx context.Context, read func(context.Context, string) error) error {
 	key, shutdown := u.queue.Get()
 	if shutdown {
@@ -69,10 +78,12 @@ func (u *UncertainKeys) readNext(ctx context.Context, read func(context.Context,
 		return nil
 	}
 	if err := read(ctx, key); err != nil {
-		u.queue.Add(key) // behind the others, in case only this one fails
+		// Requeue the key at the back, so that it does not block keys that can be read.
+		u.queue.Add(key)
 		return err
 	}
-	if u.keys.CompareAndDelete(key, resolved) { // or else it was added again during the read, and needs another
+	// If the key was added again during the read, it stays in the set and is read again.
+	if u.keys.CompareAndDelete(key, resolved) {
 		close(resolved.(chan struct{}))
 	}
 	return nil
