@@ -12,20 +12,25 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// catchUpTimeout is how long a confirmation waits for the watch before it relists. Work waits meanwhile, and a needless
-// relist does no harm, so it is shorter than eventGracePeriod.
+// catchUpTimeout is how long a confirmation waits for the watch to catch up before it forces a
+// relist. It is shorter than eventGracePeriod, because reconciles are blocked in the meantime and
+// an unnecessary relist does no harm.
 const catchUpTimeout = time.Second
 
-// Confirm makes IsConfirmed false until the store has all that the API server has at the time of this call.
+// Confirm requests a check that the cache is up to date with the API server, and returns
+// immediately. IsConfirmed then returns false until the store contains every change that was made
+// before this call. RunConfirmations performs the check.
 func (c *Checker) Confirm() {
 	c.requested.Add(1)
 	signal(c.confirmationRequests)
 }
 
-// IsConfirmed reports whether every call of Confirm has been served.
+// IsConfirmed reports whether all checks that were requested with Confirm have completed. It
+// returns true if Confirm was never called.
 func (c *Checker) IsConfirmed() bool { return c.confirmed.Load() == c.requested.Load() }
 
-// RunConfirmations serves the calls of Confirm until ctx is canceled.
+// RunConfirmations performs the checks that are requested with Confirm. It blocks until ctx is
+// canceled.
 func (c *Checker) RunConfirmations(ctx context.Context) {
 	for {
 		select {
@@ -33,17 +38,21 @@ func (c *Checker) RunConfirmations(ctx context.Context) {
 			return
 		case <-c.confirmationRequests:
 		}
-		requested := c.requested.Load() // a later call needs a later read
+		// Load the counter before the list. A call to Confirm after this point needs a new list.
+		requested := c.requested.Load()
 		if c.confirm(ctx) {
 			c.confirmed.Store(requested)
 		}
 	}
 }
 
-// confirm returns true once the store has caught up with a consistent read, or false if ctx is canceled first.
+// confirm lists the objects from the API server, and waits until the store has caught up with that
+// list. If the store is still behind after catchUpTimeout, confirm forces a relist. It returns true
+// when the store is up to date, or false if ctx is canceled first.
 //
-// It compares objects. To wait for the resourceVersion of the read would not do: the cache of a quiet resource never reaches
-// it, and a cache that has lost an event reaches it all the same.
+// It compares individual objects, because waiting for the list's resourceVersion would not work.
+// The store of a rarely changing resource never reaches that resourceVersion. A store that lost an
+// event reaches it despite being stale.
 func (c *Checker) confirm(ctx context.Context) bool {
 	if !pollUntil(ctx, func() bool { return c.cache.HasSynced() || c.tracker.Snapshot().NotInstalled() }) {
 		return false
@@ -51,7 +60,8 @@ func (c *Checker) confirm(ctx context.Context) bool {
 	before := VersionsOf(c.cache.Store.List())
 	live, err := c.list(ctx, len(before))
 	if err != nil {
-		return ctx.Err() == nil && apierrors.IsNotFound(err) // an optional resource that is not served has nothing to miss
+		// If an optional resource is not served, there are no objects that the cache could miss.
+		return ctx.Err() == nil && apierrors.IsNotFound(err)
 	}
 
 	listed := VersionsOf(live.Items)
@@ -59,7 +69,8 @@ func (c *Checker) confirm(ctx context.Context) bool {
 		if isBehind(before, VersionsOf(c.cache.Store.List()), listed, live.ResourceVersion) {
 			return false
 		}
-		// After a failed request the cache may match, but only a relist gets it out of its backoff.
+		// After a failed request, the cache can match the list while the Reflector is still in
+		// backoff. Only a relist ends that backoff.
 		return c.cache.HasAllWrites() && c.tracker.Snapshot().RequestErr == nil
 	}
 	briefly, cancel := context.WithTimeout(ctx, catchUpTimeout)
@@ -72,12 +83,16 @@ func (c *Checker) confirm(ctx context.Context) bool {
 	return c.relistAndWait(ctx)
 }
 
-// isBehind reports whether the store lacks something that a consistent read has listed. before and now are what the store had
-// before that read, and what it has now.
+// isBehind reports whether the store is missing a change that a list from the API server contains.
+// before holds the store's versions from before the list was requested, and now holds its current
+// versions. listed and listVersion are the contents and the resourceVersion of the list.
 func isBehind(before, now, listed Versions, listVersion string) bool {
 	for key, cached := range now.differentFrom(listed) {
-		hadListedVersion := listed[key] != "" && before[key] == listed[key] // and the watch has moved on since
-		// A version that is ahead of the list counts only if it has just arrived. Otherwise it is from before a restore of etcd.
+		// If the store already had the listed version, the difference comes from a later watch
+		// event.
+		hadListedVersion := listed[key] != "" && before[key] == listed[key]
+		// A cached version that is newer than the list is valid only if it arrived after the list
+		// was requested. Otherwise it is left over from before a restore of etcd.
 		hasNewerVersion := cached != before[key] && isKnownOlder(listVersion, cached)
 		if !hadListedVersion && !hasNewerVersion {
 			return true
@@ -86,8 +101,9 @@ func isBehind(before, now, listed Versions, listVersion string) bool {
 	return false
 }
 
-// relistAndWait returns true once a new list has reached the store or has found the resource not served, or false if ctx is
-// canceled first.
+// relistAndWait forces a relist, and waits until the result is in the store. It also stops waiting
+// if the relist finds that an optional resource is not served. It returns true in both cases, or
+// false if ctx is canceled first.
 func (c *Checker) relistAndWait(ctx context.Context) bool {
 	start, requiredList := time.Now(), c.tracker.requestRelist()
 	var s Snapshot
@@ -101,10 +117,13 @@ func (c *Checker) relistAndWait(ctx context.Context) bool {
 	return s.completedList < requiredList || c.waitForStore(ctx, s.listVersion)
 }
 
-// waitForStore returns true once the list that the Reflector has just received is in the store, or false if ctx is canceled first.
+// waitForStore waits until the store contains the list that the Reflector just received. It returns
+// false if ctx is canceled first.
 //
-// The resourceVersion alone does not tell that. A store that has lost an event may have it already, and after a restore of etcd the
-// store is ahead of it. So each object must also be seen as it was delivered, though not all at once: they may keep changing.
+// Comparing the store's resourceVersion with listVersion is not enough. A store that lost an event
+// can already be at listVersion, and after a restore of etcd the store is ahead of listVersion. So
+// waitForStore also waits until each object in the store matches the version that the Reflector
+// received. The objects do not have to match at the same time, because they can keep changing.
 func (c *Checker) waitForStore(ctx context.Context, listVersion string) bool {
 	differences := func() Versions { return VersionsOf(c.cache.Store.List()).differentFrom(c.cache.Delivered()) }
 	pending := differences()
@@ -118,14 +137,18 @@ func (c *Checker) waitForStore(ctx context.Context, listVersion string) bool {
 	})
 }
 
-// isKnownOlder is false for resourceVersions that cannot be compared. Unlike for assume.IsOlder, that includes the empty one:
-// here it belongs to a resource that has no resourceVersions, not to a store that has not synced.
+// isKnownOlder reports whether the first resourceVersion is older than the second. It returns false
+// if they cannot be compared.
+//
+// Unlike assume.IsOlder, it also returns false for an empty resourceVersion. In this package, an
+// empty value means that the resource does not support resourceVersions.
 func isKnownOlder(version, than string) bool {
 	order, err := resourceversion.CompareResourceVersion(version, than)
 	return err == nil && order < 0
 }
 
-// pollUntil returns true once done does, or false if ctx is canceled first.
+// pollUntil calls done every 50 milliseconds until done returns true. It returns false if ctx is
+// canceled first.
 func pollUntil(ctx context.Context, done func() bool) bool {
 	condition := func(context.Context) (bool, error) { return done(), nil }
 	return wait.PollUntilContextCancel(ctx, 50*time.Millisecond, true, condition) == nil
