@@ -1,4 +1,4 @@
-// Package testapi has the API type that the tests of pkg/informer and its layers decode.
+// Package testapi defines an API type for the tests of pkg/informer and its subpackages.
 package testapi
 
 import (
@@ -15,7 +15,7 @@ type Widget struct {
 	Spec              WidgetSpec `json:"spec,omitempty"`
 }
 
-// WidgetSpec has one field of each shape that API types have.
+// WidgetSpec contains one field for each kind of Go type that is common in Kubernetes APIs.
 type WidgetSpec struct {
 	Timeout  metav1.Duration      `json:"timeout,omitempty"`
 	Every    *metav1.Duration     `json:"every,omitempty"`
@@ -37,12 +37,13 @@ type WidgetSpec struct {
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
 }
 
-// Inline is embedded without a name.
+// Inline is embedded in WidgetSpec to test fields that are inlined in JSON.
 type Inline struct {
 	Deep string `json:"deep,omitempty"`
 }
 
-// DeepCopyObject copies only the metadata deeply.
+// DeepCopyObject implements runtime.Object. It makes a deep copy of the metadata, but only a
+// shallow copy of the spec.
 func (w *Widget) DeepCopyObject() runtime.Object {
 	c := *w
 	w.ObjectMeta.DeepCopyInto(&c.ObjectMeta)
