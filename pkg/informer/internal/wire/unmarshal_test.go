@@ -148,7 +148,7 @@ func TestHugeQuantityFailsAtOnce(t *testing.T) {
 	}
 }
 
-// Such a string may be a Git commit.
+// A string that looks like a huge number can be a Git commit hash.
 func TestHugeNumberOutsideAQuantityDecodes(t *testing.T) {
 	data := widget(`{"cpu":"1e9","deep":"1e234567","bytes":"1e234567"}`)
 	plain, opaque := &Widget{}, &opaqueWidget{}

@@ -1,17 +1,26 @@
-// Package wire answers one question: where does one object end in this response? It splits lists and watches, in JSON
-// or protobuf, into objects, and decodes them one at a time. It knows nothing of HTTP or of caches.
+// Package wire splits the API server's list and watch responses into individual objects, so that
+// each object can be decoded separately. It supports JSON and protobuf, and does not depend on HTTP
+// or on caches.
+//
+// [ReadList] and [ReadEvent] return each object as a [Raw], which is still encoded. [Raw.Unmarshal]
+// decodes the object. If that fails, [Raw.Describe] explains why.
 //
 // # Contract
 //
-//   - What one object contains never fails a list or a watch, and never changes how another object is decoded.
-//   - [ReadList] succeeds only for a complete list. A truncated response or an error page is an error, never a shorter list.
-//   - [Raw.Unmarshal] accepts what client-go's decoder accepts, and makes the same object. The one exception is a Quantity
-//     so large that parsing it would take hours.
-//   - [Raw.Describe] always returns the metadata that can still be read, and text of a bounded length.
+//   - The contents of one object never cause a list or a watch to fail, and never affect how
+//     another object is decoded.
+//   - [ReadList] succeeds only for a complete list. A truncated response or an error page results
+//     in an error, never in a shorter list.
+//   - [Raw.Unmarshal] accepts the same input as client-go's decoder, and produces the same object.
+//     The only exception is that it rejects a Quantity that is so large that parsing it would take
+//     hours.
+//   - [Raw.Describe] always returns the metadata that is still readable. The text that it returns
+//     is limited in length.
 //
 // # Limits
 //
-// It reads neither CBOR nor YAML. Only for JSON does a [Failure] name the invalid field and have conditions.
+// CBOR and YAML are not supported. A [Failure] contains the invalid field and the object's
+// conditions only if the object was encoded as JSON.
 package wire
 
 import (
@@ -27,20 +36,25 @@ import (
 
 const readBufferSize = 32 << 10
 
-// Raw is one object, still encoded.
+// Raw holds one API object that has not been decoded yet.
 type Raw struct {
 	Encoding Encoding
 	Data     []byte
-	List     metav1.TypeMeta // of the list that the object is an item of, if any
+	// List holds the kind and API version of the list that contained the object. It is empty if the
+	// object did not come from a list.
+	List metav1.TypeMeta
 }
 
-// Unmarshal decodes the object as client-go would. It panics if the type's own UnmarshalJSON does.
+// Unmarshal decodes the object in the same way as client-go. If a custom UnmarshalJSON method
+// panics, Unmarshal does not recover the panic.
 func (r Raw) Unmarshal(into runtime.Object) error { return r.Encoding.unmarshal(r.Data, into) }
 
-// Describe returns what can be said about an object that has caused err.
+// Describe returns the details of an object that could not be decoded, such as its metadata and the
+// invalid field. err is the error from decoding or transforming the object.
 func (r Raw) Describe(err error) Failure { return r.Encoding.describe(r.Data, err) }
 
-// ReadList calls visit for each item of a list as it arrives. The item's Data is valid only during that call.
+// ReadList reads a list response from body, calls visit for each item as it arrives, and returns
+// the list's metadata. An item's Data is valid only until visit returns.
 func ReadList(body io.Reader, visit func(Raw)) (metav1.ListMeta, error) {
 	var header metav1.List
 	reader := bufio.NewReaderSize(body, readBufferSize)
@@ -48,33 +62,36 @@ func ReadList(body io.Reader, visit func(Raw)) (metav1.ListMeta, error) {
 	err := encoding.readList(reader, &header, func(data []byte) {
 		visit(Raw{Encoding: encoding, Data: data, List: header.TypeMeta})
 	})
-	// Taking a proxy's error page for an empty list would report every object as deleted.
+	// Reject a response such as a proxy's error page. If it were treated as an empty list, every
+	// cached object would be reported as deleted.
 	if err == nil && header.ResourceVersion == "" && !strings.HasSuffix(header.Kind, "List") {
 		err = errors.New("the response is not a list")
 	}
 	return header.ListMeta, err
 }
 
-// ReadEvent returns the next event of a watch, or io.EOF at its end.
+// ReadEvent reads the next event from a watch response. It returns io.EOF at the end of the
+// response.
 func ReadEvent(r *bufio.Reader) (watch.EventType, Raw, error) {
 	encoding := detectEncoding(r)
 	eventType, data, err := encoding.readEvent(r)
 	return eventType, Raw{Encoding: encoding, Data: data}, err
 }
 
-// Encoding reads responses in JSON or in protobuf.
+// Encoding reads API responses in one wire format, either JSON or protobuf.
 type Encoding interface {
-	// readList fills in the kind and metadata of list, and passes each item to visit, still encoded.
+	// readList reads a list response. It stores the kind and the metadata in list, and calls visit
+	// with each encoded item.
 	readList(r *bufio.Reader, list *metav1.List, visit func(raw []byte)) error
-	// readEvent returns the next event of a watch, with its object still encoded.
+	// readEvent returns the type and the encoded object of the next watch event.
 	readEvent(r *bufio.Reader) (watch.EventType, []byte, error)
 	// unmarshal decodes one object.
 	unmarshal(raw []byte, into runtime.Object) error
-	// describe returns what can be said about an object for which unmarshal returned err.
+	// describe returns the details of an object for which unmarshal returned err.
 	describe(raw []byte, err error) Failure
 }
 
-// EncodingOf returns the Encoding for a Content-Type, or nil if there is none.
+// EncodingOf returns the Encoding for a Content-Type, or nil if the Content-Type is not supported.
 func EncodingOf(contentType string) Encoding {
 	switch contentType {
 	case runtime.ContentTypeJSON:
@@ -85,8 +102,12 @@ func EncodingOf(contentType string) Encoding {
 	return nil
 }
 
-// detectEncoding waits for the first byte of a response. In protobuf, a list starts with "k8s" and a watch with the
-// length of an event as four bytes, the first of which is 0 or close to it. JSON has no byte below the tab.
+// detectEncoding determines from the first byte of a response whether it is protobuf or JSON. It
+// blocks until that byte arrives.
+//
+// A protobuf list starts with "k8s". A protobuf watch event starts with its length as four bytes,
+// so its first byte is 0 or close to 0. JSON never contains a byte that is lower than the tab
+// character.
 func detectEncoding(r *bufio.Reader) Encoding {
 	if first, err := r.Peek(1); err == nil && (first[0] == 'k' || first[0] < '\t') {
 		return protobufEncoding{}
