@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// The path of every namespaced object begins like that of its Namespace.
+// The path of a namespaced object starts with the path of its Namespace, so the two are easy to
+// confuse.
 func TestParseFindsTheObject(t *testing.T) {
 	const none = ""
 	for path, want := range map[string]string{
