@@ -7,7 +7,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// BenchmarkWrite times a write that concerns one informer of a Factory, beside others of the same and of other resources.
+// BenchmarkWrite measures a write that affects one informer, in a Factory with many informers for
+// other namespaces and resources.
 func BenchmarkWrite(b *testing.B) {
 	for _, informers := range []int{10, 2000} {
 		b.Run(fmt.Sprint("informers=", informers), func(b *testing.B) {

@@ -9,16 +9,19 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// handler is an event handler that a scope has added to one informer.
+// handler holds an event handler that a Scope added to one informer, along with its registration.
 type handler struct {
 	cache.ResourceEventHandler
-	factory      *Factory
-	group        *group
-	informer     *informer.Informer
-	registration atomic.Pointer[cache.ResourceEventHandlerRegistration] // nil while the Factory is a standby
+	factory  *Factory
+	group    *group
+	informer *informer.Informer
+	// registration is nil until the handler is registered, which happens only after the Factory is
+	// activated.
+	registration atomic.Pointer[cache.ResourceEventHandlerRegistration]
 }
 
-// start registers the handler as soon as the Factory is no standby, and removes it when ctx is canceled.
+// start registers the handler with its informer, and removes it when ctx is canceled. If
+// FactoryOptions.Standby is set, the registration is delayed until Factory.Activate is called.
 func (h *handler) start(ctx context.Context) {
 	if h.factory.standby.Err() != nil {
 		h.registerUntil(ctx)
@@ -38,14 +41,17 @@ func (h *handler) registerUntil(ctx context.Context) {
 	}
 	h.registration.Store(&registration)
 	afterEither(ctx, h.factory.lifetime, func() {
-		// An informer that stops removes its handlers itself, and blocks this call until all of them have returned.
+		// Skip the removal if the informer is stopping. Such an informer removes its handlers
+		// itself, and RemoveEventHandler would block until all of them return.
 		if h.factory.keepsRunning(h.group) {
-			_ = h.informer.RemoveEventHandler(registration) // fails only for the registration of another informer
+			// This fails only if the registration belongs to a different informer.
+			_ = h.informer.RemoveEventHandler(registration)
 		}
 	})
 }
 
-// awaitsInitialList reports whether the informer has synced, and the handler has not received all of its initial list yet.
+// awaitsInitialList reports whether the informer has synced but the handler has not yet received
+// all objects of the initial list.
 func (h *handler) awaitsInitialList() bool {
 	registration := h.registration.Load()
 	return h.informer.HasSynced() && (registration == nil || !(*registration).HasSynced())

@@ -12,17 +12,23 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/assume"
 )
 
-// indexer joins the indexers of a group. A call about one object goes to that of its namespace, and any other to all.
+// indexer implements cache.Indexer on top of a group of informers, one for each namespace. A call
+// for a single object goes to the informer for the object's namespace. Other calls go to all
+// informers, and their results are combined.
 type indexer struct{ group *group }
 
 func (x indexer) GetByKey(key string) (any, bool, error) {
-	namespace, _, _ := strings.Cut(key, "/") // if the key has none, only an informer for all namespaces can have it
+	// If the key has no namespace, this yields the object's name. Only an informer for all
+	// namespaces can contain such a key, and informerFor then ignores its argument.
+	namespace, _, _ := strings.Cut(key, "/")
 	i, err := x.group.informerFor(namespace)
 	if err != nil {
 		return nil, false, err
 	}
 	item, found, err := i.GetIndexer().GetByKey(key)
-	return item, found, cmp.Or(x.group.err(), err) // an informer that has never started does not know that it never will
+	// Check the group's error too. If the group stopped before it was started, the informer itself
+	// reports no error.
+	return item, found, cmp.Or(x.group.err(), err)
 }
 
 func (x indexer) Get(o any) (any, bool, error) {
@@ -33,10 +39,10 @@ func (x indexer) Get(o any) (any, bool, error) {
 	return x.GetByKey(key)
 }
 
-// collect joins the results of a query in every namespace.
+// collect runs query on the indexer of each informer in g, and concatenates the results.
 func collect[T any](g *group, query func(cache.Indexer) ([]T, error)) (all []T, _ error) {
 	if len(g.informers) == 1 {
-		return query(g.informers[0].GetIndexer()) // without a copy
+		return query(g.informers[0].GetIndexer()) // avoids copying the result
 	}
 	for _, i := range g.informers {
 		results, err := query(i.GetIndexer())
@@ -48,7 +54,7 @@ func collect[T any](g *group, query func(cache.Indexer) ([]T, error)) (all []T, 
 	return all, g.validationErr
 }
 
-// collectAll is collect for a query that cannot fail.
+// collectAll is like collect, but takes a query that cannot fail.
 func collectAll[T any](g *group, query func(cache.Indexer) []T) []T {
 	all, _ := collect(g, func(from cache.Indexer) ([]T, error) { return query(from), nil })
 	return all
@@ -81,7 +87,9 @@ func (x indexer) GetIndexers() cache.Indexers {
 	return x.group.informers[0].GetIndexer().GetIndexers()
 }
 
-// AddIndexers goes on after an error. If two callers add the same index at once, each can then use it when its call returns.
+// AddIndexers adds the indexes to the informer of every namespace, and returns the first error. It
+// does not stop at an error. So if two callers add the same index concurrently, the index exists in
+// all namespaces when either call returns.
 func (x indexer) AddIndexers(indexers cache.Indexers) error {
 	err := x.group.validationErr
 	for _, i := range x.group.informers {
@@ -90,7 +98,8 @@ func (x indexer) AddIndexers(indexers cache.Indexers) error {
 	return err
 }
 
-// LastStoreSyncResourceVersion returns that of the namespace that is furthest behind.
+// LastStoreSyncResourceVersion returns the oldest resourceVersion among the stores of all watched
+// namespaces.
 func (x indexer) LastStoreSyncResourceVersion() (oldest string) {
 	for n, i := range x.group.informers {
 		if version := i.GetIndexer().LastStoreSyncResourceVersion(); n == 0 || assume.IsOlder(version, oldest) {
@@ -100,7 +109,8 @@ func (x indexer) LastStoreSyncResourceVersion() (oldest string) {
 	return oldest
 }
 
-// The remaining methods of cache.Indexer write. With them a unit test fills the cache of a Factory that it never starts.
+// The remaining methods modify the cache. Unit tests use them to fill the cache of a Factory that
+// is never started.
 
 func (x indexer) Add(o any) error    { return x.write(o, cache.Indexer.Add) }
 func (x indexer) Update(o any) error { return x.write(o, cache.Indexer.Update) }
@@ -129,7 +139,8 @@ func (x indexer) Replace(items []any, version string) error {
 	err := x.group.validationErr
 	for _, i := range x.group.informers {
 		isElsewhere := func(o any) bool {
-			own, _ := x.group.informerFor(o.(informer.Object).GetNamespace()) // nil if no informer watches it
+			// own is nil if no informer watches the object's namespace.
+			own, _ := x.group.informerFor(o.(informer.Object).GetNamespace())
 			return own != i
 		}
 		err = cmp.Or(err, i.GetIndexer().Replace(slices.DeleteFunc(slices.Clone(items), isElsewhere), version))

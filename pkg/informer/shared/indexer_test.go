@@ -18,7 +18,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// unstartedConfigMaps returns informers for the namespaces a and b, as a unit test has them.
+// unstartedConfigMaps returns informers for the namespaces a and b that are never started, as in a
+// unit test.
 func unstartedConfigMaps(t *testing.T) *Informer[*corev1.ConfigMap] {
 	scope := NewFactory(&rest.Config{}, FactoryOptions{Namespaces: []string{"b", "a"}}).NewScope(t.Context())
 	return Namespaced[*corev1.ConfigMap](scope, corev1.SchemeGroupVersion.WithResource("configmaps"), informer.Options{})
