@@ -25,7 +25,7 @@ type Path struct {
 //	/api/VERSION[/namespaces/NAMESPACE]/RESOURCE[/NAME[/SUBRESOURCE]]
 //	/apis/GROUP/VERSION[/namespaces/NAMESPACE]/RESOURCE[/NAME[/SUBRESOURCE]]
 //
-// It returns false for any other path, such as a path for discovery or a path with a trailing slash.
+// It returns false for any other path, such as a discovery path or a path with a trailing slash.
 func Parse(path string) (Path, bool) {
 	path, isAbsolute := strings.CutPrefix(path, "/")
 	segments := strings.Split(path, "/")
@@ -63,10 +63,11 @@ func Parse(path string) (Path, bool) {
 	return p, true
 }
 
-// ParseSuffix is like Parse, but allows any prefix, because the URL of a cluster may have a path of
-// its own, such as /k8s/clusters/c-1. That prefix may itself look like the start of an API path.
-// ParseSuffix therefore returns the longest suffix that can be parsed and that accept returns true
-// for.
+// ParseSuffix is like Parse, but ignores a prefix before the API path. Such a prefix occurs if the
+// cluster's URL includes a path, such as /k8s/clusters/c-1.
+//
+// The prefix can itself look like the start of an API path. ParseSuffix therefore tries each suffix
+// of path, starting with the longest. It returns the first result for which accept returns true.
 func ParseSuffix(path string, accept func(Path) bool) (Path, bool) {
 	for {
 		start := strings.Index(path, "/api")
