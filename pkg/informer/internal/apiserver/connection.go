@@ -140,7 +140,7 @@ func (c *Connection) closeSilent(watch *idleTimer) {
 // single failure is not reported, because reconnecting can fix it.
 func (c *Connection) Err() error {
 	if state := c.probeState(); state.failures >= 2 {
-		return fmt.Errorf("the API server serves no consistent read: %w", state.err)
+		return fmt.Errorf("the API server cannot serve consistent reads: %w", state.err)
 	}
 	return nil
 }
@@ -206,7 +206,7 @@ func (c Client) probeWhenDue(ctx context.Context) {
 	case err == nil:
 		c.Connection.recordRead()
 	default:
-		klog.FromContext(ctx).Error(err, "API server serves no consistent read")
+		klog.FromContext(ctx).Error(err, "API server cannot serve consistent reads")
 		c.Connection.recordFailedProbe(err)
 	}
 }
