@@ -153,7 +153,7 @@ func (d *demo) applyFix(ctx context.Context) error {
 
 func (d *demo) freezeWatches(ctx context.Context) error {
 	d.step("Fault 2: a proxy freezes the WebApp watches of both. The connections stay open, and there is no error.")
-	d.proxy.Add(faultproxy.Rule{URL: "/webapps", Open: true, Freeze: true})
+	d.proxy.Add(faultproxy.Rule{URL: "/webapps", OpenWatchesOnly: true, Freeze: true})
 	frozen := time.Now()
 	if err := d.scale(ctx, 5); err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 func TestClusterRefusesConnections(t *testing.T) {
 	testOutage(t, func(proxy *faultproxy.Proxy) func() error {
 		proxy.Close()
-		return proxy.Up
+		return proxy.Restart
 	})
 }
 

@@ -98,7 +98,7 @@ func failOver(f *e2e.Fixture, start func(*e2e.Fixture, *rest.Config) replica, fa
 	e2e.Await(f, "the second rollout", hasGeneration(2))
 	f.Must(leader.terminate())
 	if fault == "cut off" {
-		f.Must(proxy.Up())
+		f.Must(proxy.Restart())
 	}
 
 	reconciled := regexp.MustCompile(`_count\{controller="webapp",result="success"\} [1-9]`)

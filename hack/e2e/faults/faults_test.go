@@ -35,10 +35,10 @@ type fault struct {
 var faults = []fault{
 	{"none", 5 * time.Second, func(*trial) {}},
 	{"the watch on WebApps goes silent", 35 * time.Second, func(r *trial) {
-		r.proxy.Add(faultproxy.Rule{URL: "/webapps?", Open: true, Freeze: true})
+		r.proxy.Add(faultproxy.Rule{URL: "/webapps?", OpenWatchesOnly: true, Freeze: true})
 	}},
 	{"a connection is half dead: pings are answered, requests are not", 35 * time.Second, func(r *trial) {
-		r.proxy.Add(faultproxy.Rule{URL: "/webapps?", Open: true, Freeze: true, Connection: true})
+		r.proxy.Add(faultproxy.Rule{URL: "/webapps?", OpenWatchesOnly: true, Freeze: true, WholeConnection: true})
 	}},
 	{"all watches are silent, new ones too", 3 * time.Minute, func(r *trial) {
 		r.proxy.Add(faultproxy.Rule{URL: "watch=true", Freeze: true})
@@ -52,7 +52,7 @@ var faults = []fault{
 	{"the API server is down for 5 minutes", 60 * time.Second, func(r *trial) {
 		r.proxy.Close()
 		time.Sleep(5 * time.Minute)
-		if err := r.proxy.Up(); err != nil {
+		if err := r.proxy.Restart(); err != nil {
 			r.Errorf("restart the proxy: %v", err)
 		}
 		r.endOutage()

@@ -154,13 +154,13 @@ func injectFaults(ctx context.Context, proxy *faultproxy.Proxy, random *rand.Ran
 		proxy.CutConnections,
 		func() { proxy.EndWatches("") },
 		func() { proxy.ExpireWatches("") },
-		func() { proxy.Add(faultproxy.Rule{Open: true, Freeze: true}) }, // for good: the client has to give up on them
+		func() { proxy.Add(faultproxy.Rule{OpenWatchesOnly: true, Freeze: true}) }, // for good: the client has to give up on them
 		func() { during(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true}) },
 		func() { during(faultproxy.Rule{Match: faultproxy.IsWatch, Lag: 700 * time.Millisecond}) },
 		func() { during(faultproxy.Rule{Match: everyOther(), Status: http.StatusTooManyRequests}) },
 		func() { during(faultproxy.Rule{Match: everyOther(), Status: http.StatusServiceUnavailable}) },
-		func() { during(faultproxy.Rule{Match: everyOther(), Applied: true, Status: lostResponse}) },
-		func() { during(faultproxy.Rule{Match: everyOther(), Applied: true, Reset: true}) },
+		func() { during(faultproxy.Rule{Match: everyOther(), ForwardFirst: true, Status: lostResponse}) },
+		func() { during(faultproxy.Rule{Match: everyOther(), ForwardFirst: true, Reset: true}) },
 	}
 	for ; ctx.Err() == nil; count++ {
 		faults[random.IntN(len(faults))]()

@@ -35,7 +35,7 @@ func TestSilence(t *testing.T) {
 	resources := installKinds(e2e.NewFixture(t, control), 20)
 	t.Parallel()
 	faults := []silentWatches{
-		{"one watch", faultproxy.Rule{URL: "/" + resources[0].Resource + "?", Open: true, Freeze: true}, 1, 35 * time.Second},
+		{"one watch", faultproxy.Rule{URL: "/" + resources[0].Resource + "?", OpenWatchesOnly: true, Freeze: true}, 1, 35 * time.Second},
 		{"all watches, new ones too", faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true}, len(resources), 65 * time.Second},
 	}
 	// The wait depends on how old a watch is when it goes silent.

@@ -36,7 +36,7 @@ func TestSilentWatchIsReopened(t *testing.T) {
 		}
 	}
 
-	proxy.Add(faultproxy.Rule{URL: "watch=true", Open: true, Freeze: true})
+	proxy.Add(faultproxy.Rule{URL: "watch=true", OpenWatchesOnly: true, Freeze: true})
 	f.createRoute("late", "3s")
 	ours.waitUntilRead(f.key("late"), "3s")
 	if got := plain.lastRead(f.key("late")); got != "" {

@@ -77,7 +77,7 @@ func TestSilentWatchIsCounted(t *testing.T) {
 		f.waitForList(p, "early")
 		f.waitForMetric(p, "silent_watches_total", "0")
 
-		f.proxy.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Open: true, Freeze: true})
+		f.proxy.Add(faultproxy.Rule{Match: faultproxy.IsWatch, OpenWatchesOnly: true, Freeze: true})
 		f.storeFoo("late", "1")
 
 		f.waitForList(p, "early", "late")

@@ -86,7 +86,7 @@ var discardLog = log.New(io.Discard, "", 0)
 // config. The proxy runs until Close is called. If config.WrapTransport is set, the wrapper sees
 // every request that the proxy forwards.
 func Start(config *rest.Config) (*Proxy, error) {
-	// FreePort reserves the port, so it is still available when Up is called after Close.
+	// FreePort reserves the port, so it is still available when Restart is called after Close.
 	port, err := controlplane.FreePort()
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func Start(config *rest.Config) (*Proxy, error) {
 	if p.servingCert, err = sharedServingCert(); err != nil {
 		return nil, err
 	}
-	return p, p.Up()
+	return p, p.Restart()
 }
 
 // servingCert holds the TLS certificate of a proxy and the CA that clients need to verify it.
@@ -145,8 +145,8 @@ func (p *Proxy) Route(first *rest.Config, others ...*rest.Config) error {
 	return nil
 }
 
-// Up restarts the proxy after Close. The proxy listens on the same address as before.
-func (p *Proxy) Up() error {
+// Restart restarts the proxy after Close. The proxy listens on the same address as before.
+func (p *Proxy) Restart() error {
 	l, err := net.Listen("tcp", p.address)
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ func (p *Proxy) forgetIfClosed(c net.Conn, state http.ConnState) {
 	delete(p.connections, c)
 }
 
-// Close closes all connections and stops listening. Call Up to restart the proxy.
+// Close closes all connections and stops listening. Call Restart to restart the proxy.
 func (p *Proxy) Close() {
 	p.mu.Lock()
 	server := p.server
@@ -257,7 +257,7 @@ func (p *Proxy) roundTrip(r *http.Request) (*http.Response, error) {
 	if failure == nil {
 		return send(r)
 	}
-	if failure.Applied {
+	if failure.ForwardFirst {
 		if response, err := send(r); err == nil {
 			response.Body.Close()
 		}

@@ -104,7 +104,7 @@ func TestFreeze(t *testing.T) {
 	open := f.open()
 	f.create("a")
 	f.expect(open, "a")
-	f.Add(faultproxy.Rule{URL: "/configmaps?", Open: true, Freeze: true})
+	f.Add(faultproxy.Rule{URL: "/configmaps?", OpenWatchesOnly: true, Freeze: true})
 	f.create("b")
 	f.expect(open, "silence")
 	later := f.open()
@@ -119,7 +119,7 @@ func TestFreeze(t *testing.T) {
 func TestFreezeConnection(t *testing.T) {
 	f := newFixture(t)
 	events := f.open()
-	f.Add(faultproxy.Rule{URL: "/configmaps?", Open: true, Freeze: true, Connection: true})
+	f.Add(faultproxy.Rule{URL: "/configmaps?", OpenWatchesOnly: true, Freeze: true, WholeConnection: true})
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := f.Get(ctx, "a", metav1.GetOptions{}); !errors.Is(err, context.DeadlineExceeded) {
@@ -130,7 +130,7 @@ func TestFreezeConnection(t *testing.T) {
 	if _, err := f.List(t.Context(), metav1.ListOptions{}); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("got %v, want a refused connection", err)
 	}
-	if err := f.Up(); err != nil {
+	if err := f.Restart(); err != nil {
 		t.Fatal(err)
 	}
 	f.create("a")
@@ -197,8 +197,8 @@ func TestFailedWrites(t *testing.T) {
 	for name, rule := range map[string]faultproxy.Rule{
 		"502":                 {Status: http.StatusBadGateway},
 		"reset":               {Reset: true},
-		"applied, then 502":   {Status: http.StatusBadGateway, Applied: true},
-		"applied, then reset": {Reset: true, Applied: true},
+		"applied, then 502":   {Status: http.StatusBadGateway, ForwardFirst: true},
+		"applied, then reset": {Reset: true, ForwardFirst: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
@@ -208,8 +208,8 @@ func TestFailedWrites(t *testing.T) {
 			if _, isStatus := errors.AsType[*apierrors.StatusError](err); err == nil || isStatus == rule.Reset {
 				t.Errorf("create: got %v, want %s", err, name)
 			}
-			if _, err := f.Get(t.Context(), "a", metav1.GetOptions{}); (err == nil) != rule.Applied {
-				t.Errorf("get: got %v, want the object to exist: %t", err, rule.Applied)
+			if _, err := f.Get(t.Context(), "a", metav1.GetOptions{}); (err == nil) != rule.ForwardFirst {
+				t.Errorf("get: got %v, want the object to exist: %t", err, rule.ForwardFirst)
 			}
 			lift()
 			f.create("b")

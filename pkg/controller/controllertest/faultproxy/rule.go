@@ -22,12 +22,12 @@ type Rule struct {
 	// Match reports whether the rule applies to a request. It is called once for each request that
 	// meets the other conditions, and never concurrently. It must not call methods of the Proxy.
 	Match func(*http.Request) bool
-	// Open restricts the rule to the watches that are open when the rule is added.
-	Open bool
-	// Connection applies the rule to whole connections. The other conditions select among the
+	// OpenWatchesOnly restricts the rule to the watches that are open when the rule is added.
+	OpenWatchesOnly bool
+	// WholeConnection applies the rule to whole connections. The other conditions select among the
 	// watches that are open when the rule is added. The rule then applies to all requests on the
 	// connections of those watches, and to no other requests.
-	Connection bool
+	WholeConnection bool
 
 	// The following fields are the faults to inject.
 
@@ -37,9 +37,10 @@ type Rule struct {
 	// Reset makes the proxy abort each request without a response. Matching watches that are
 	// already open are ended.
 	Reset bool
-	// Applied makes the proxy forward the request to the API server before it injects Status or
-	// Reset. The request takes effect, and only the response is lost. Watches ignore Applied.
-	Applied bool
+	// ForwardFirst makes the proxy forward the request to the API server before it injects Status
+	// or Reset. The request takes effect, and only the response is lost. Watches ignore
+	// ForwardFirst.
+	ForwardFirst bool
 	// Freeze blocks requests until the rule is removed. A watch can still be opened and stays open,
 	// but it delivers nothing until the rule is removed, even if the API server closes it. No event
 	// is lost.
@@ -67,10 +68,10 @@ func (p *Proxy) Add(added Rule) (lift func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := &rule{Rule: added, lifted: make(chan struct{})}
-	if r.Connection {
+	if r.WholeConnection {
 		p.extendToConnections(r)
 	}
-	if !r.Open {
+	if !r.OpenWatchesOnly {
 		p.rules = append(p.rules, r)
 	}
 	for w := range p.watches {
@@ -89,8 +90,9 @@ func (p *Proxy) Add(added Rule) (lift func()) {
 	})
 }
 
-// extendToConnections implements Rule.Connection. It finds the open watches that r matches, and
-// changes r to match all requests on the connections of those watches. The caller must hold p.mu.
+// extendToConnections implements Rule.WholeConnection. It finds the open watches that r matches,
+// and changes r to match all requests on the connections of those watches. The caller must hold
+// p.mu.
 func (p *Proxy) extendToConnections(r *rule) {
 	connections := map[*connection]bool{}
 	for w := range p.watches {
@@ -98,7 +100,7 @@ func (p *Proxy) extendToConnections(r *rule) {
 			connections[connectionOf(w.request)] = true
 		}
 	}
-	r.URL, r.Method, r.Open = "", "", false
+	r.URL, r.Method, r.OpenWatchesOnly = "", "", false
 	r.Match = func(request *http.Request) bool { return connections[connectionOf(request)] }
 }
 
