@@ -1,8 +1,9 @@
-# A Prometheus without prometheus-operator takes the spec alone as a rule file:
+# Without prometheus-operator, use the spec as a Prometheus rule file:
 #   sed '1,/^spec:/d; s/^  //' manifests/monitoring/prometheusrule.yaml > steadwatch-rules.yaml
 #
 # The rules cover every controller that runs on pkg/controller/manager, so install them once for each Prometheus.
-# critical is worth a page, warning can wait until the morning, and info is for the tenant in the label namespace.
+# Page someone for the severity "critical". The severity "warning" can wait until the morning. The severity "info" is meant
+# for the tenant that owns the namespace in the label "namespace".
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -11,11 +12,11 @@ spec:
   groups:
   - name: steadwatch
     rules:
-    # One clause for each case:
-    # 1. Replicas run, and none leads.
-    # 2. The replicas without a shard were scraped within the last day, and are gone.
-    # 3. The same for a shard, if objects still belong to it.
-    # 4. Nothing of Steadwatch is scraped, not even an operator that uses only the informers.
+    # The expression has one clause for each of these cases:
+    # 1. Replicas are running, but none of them is the leader.
+    # 2. The replicas without a shard were scraped within the last day, but are no longer scraped.
+    # 3. The replicas of a shard are no longer scraped, and objects still belong to that shard.
+    # 4. No process that uses Steadwatch is scraped, not even an operator that uses only the informers.
     - alert: SteadwatchNoLeader
       expr: |
         (
@@ -33,7 +34,7 @@ spec:
         severity: critical
         audience: platform
       annotations:
-        summary: "{{ or $labels.name `Steadwatch` }} has no leader{{ with $labels.shard }} for shard {{ . }}{{ end }}, or none can be scraped."
+        summary: "{{ or $labels.name `Steadwatch` }} has no leader{{ with $labels.shard }} for shard {{ . }}{{ end }}, or Prometheus cannot scrape the leader."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/no-leader.md
 
     - alert: SteadwatchWatchesDead
@@ -45,10 +46,10 @@ spec:
         severity: critical
         audience: platform
       annotations:
-        summary: "{{ $labels.job }}: no watch has delivered the canary for 15 minutes. Other controllers may miss changes too."
+        summary: "{{ $labels.job }}: no watch has delivered the canary's Lease updates for 15 minutes. Other controllers may miss changes too."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/watches-dead.md
 
-    # A resource of the process's own cluster is stale wherever it is watched. One alert covers all such resources.
+    # A resource of the process's own cluster is stale in all watched namespaces. One alert covers all such resources.
     - alert: SteadwatchInformerStale
       expr: |
         count by (namespace, job, watched_namespace) (
@@ -63,7 +64,7 @@ spec:
         summary: "{{ $labels.job }}: {{ $value }} caches{{ with $labels.watched_namespace }} of namespace {{ . }}{{ end }} have been stale for 10 minutes."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
 
-    # The same for a cluster from Manager.AddCluster. Not critical, because the other clusters are still served.
+    # A resource of a cluster from Manager.AddCluster is stale. This is not critical, because the other clusters are still served.
     - alert: SteadwatchClusterStale
       expr: |
         count by (namespace, job, watched_cluster) (
@@ -78,7 +79,7 @@ spec:
         summary: "{{ $labels.job }}: {{ $value }} caches of cluster {{ $labels.watched_cluster }} have been stale for 10 minutes."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
 
-    # The same resources work in other namespaces of the same cluster.
+    # A resource is stale in one namespace, but works in other namespaces of the same cluster.
     - alert: SteadwatchNamespaceStale
       expr: |
         count by (namespace, job, watched_cluster, watched_namespace) (
@@ -93,7 +94,8 @@ spec:
         summary: "{{ $labels.job }}: namespace {{ $labels.watched_namespace }}{{ with $labels.watched_cluster }} in cluster {{ . }}{{ end }} cannot be listed or watched. Check that it and its RoleBinding exist."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
 
-    # Not critical, because a typo in a label is enough. Every process exports failing_objects for each controller.
+    # This is not critical, because a typo in a label is enough to trigger it. The rule finds the running shards through
+    # steadwatch_failing_objects, which every process exports for each controller.
     - alert: SteadwatchShardNotRunning
       expr: |
         max by (namespace, controller, object_shard) (steadwatch_shard_objects{object_shard!=""}) > 0
@@ -107,7 +109,7 @@ spec:
         summary: "{{ $labels.controller }}: {{ $value }} objects belong to shard {{ $labels.object_shard }}, which is not running."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/shard-not-running.md
 
-    # Objects whose status blames the object itself are left to SteadwatchObjectsNotReady.
+    # Failures that are caused by a mistake in the object are reported by SteadwatchObjectsNotReady instead.
     - alert: SteadwatchObjectsFailing
       expr: |
         steadwatch_failing_objects > 0
@@ -120,7 +122,7 @@ spec:
         severity: warning
         audience: platform
       annotations:
-        summary: "{{ $labels.controller }}: reconciles have been failing for 30 minutes, now of {{ $value }} objects."
+        summary: "{{ $labels.controller }}: reconciles have been failing for 30 minutes. {{ $value }} objects are currently affected."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-failing.md
 
     - alert: SteadwatchHandlerFailing
@@ -160,7 +162,8 @@ spec:
         summary: "{{ $labels.name }}: a reconcile has run for over 20 minutes, and its object is stuck until the leader restarts."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/reconcile-stuck.md
 
-    # namespace becomes the tenant's, which is what Alertmanager routes by. The range bridges a change of leader.
+    # The label "namespace" is set to the tenant's namespace, because Alertmanager routes by that label. The range keeps the
+    # alert active while the leader changes.
     - alert: SteadwatchObjectsNotReady
       expr: |
         label_replace(
@@ -175,7 +178,8 @@ spec:
         summary: "{{ $value }} {{ $labels.kind }} objects{{ with $labels.namespace }} in namespace {{ . }}{{ end }} are not Ready: {{ $labels.reason }}."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-not-ready.md
 
-    # The range bridges a change of leader, and a restart of a controller with one replica. Each would start the day again.
+    # The range keeps the alert pending while the leader changes, or while a controller with one replica restarts. Otherwise,
+    # the 24 hours would start again.
     - alert: SteadwatchObjectsPaused
       expr: |
         label_replace(
@@ -187,5 +191,5 @@ spec:
         severity: warning
         audience: tenant
       annotations:
-        summary: "{{ $labels.kind }} objects{{ with $labels.namespace }} in namespace {{ . }}{{ end }} have been paused for a day, now {{ $value }} of them."
+        summary: "{{ $labels.kind }} objects{{ with $labels.namespace }} in namespace {{ . }}{{ end }} have been paused for a day. {{ $value }} are currently paused."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-paused.md

@@ -1,6 +1,7 @@
 # API Priority and Fairness puts the requests of most service accounts into the priority level workload-low. While other
-# clients fill that, renewals wait in its queues, and the leader exits. This sends the requests for the Leases, those of
-# shards included, to the level that Kubernetes reserves for leader election. All other requests stay where they are.
+# clients fill that level, Lease renewals wait in its queues, and the leader exits. This FlowSchema moves the requests for
+# Steadwatch's Leases, including the Leases of shards, to the level that Kubernetes reserves for leader election. Other
+# requests are not affected.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:

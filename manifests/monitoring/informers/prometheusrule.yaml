@@ -1,11 +1,12 @@
 # Alerts for an operator that uses Steadwatch's informers without its manager: see docs/migrate.md.
 #   kubectl apply -n NAMESPACE -f manifests/monitoring/informers/prometheusrule.yaml
-# A Prometheus without prometheus-operator takes the spec alone as a rule file:
+# Without prometheus-operator, use the spec as a Prometheus rule file:
 #   sed '1,/^spec:/d; s/^  //' manifests/monitoring/informers/prometheusrule.yaml > steadwatch-informer-rules.yaml
 #
-# The rules name no job, so install them once for each Prometheus. They skip processes with steadwatch_build_info, which
-# run on the manager and have the rules in the folder above. None fires for a metric that is absent, so keep your own alert
-# for an operator that is down. critical is worth a page, and warning can wait until the morning.
+# The rules do not select a particular job, so install them once for each Prometheus. They ignore processes that export
+# steadwatch_build_info. Those processes use the manager, and the rules in the parent directory cover them. No rule fires
+# when a metric is absent, so keep your own alert for an operator that is down.
+# Page someone for the severity "critical". The severity "warning" can wait until the morning.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -26,7 +27,7 @@ spec:
         summary: "{{ $labels.job }} cannot decode {{ $value }} {{ $labels.resource }}{{ with $labels.watched_cluster }} in cluster {{ . }}{{ end }}, and does not reconcile them."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-undecodable.md
 
-    # Any replica counts, because these metrics do not say which is the leader.
+    # The alert fires for any replica, because these metrics do not say which replica is the leader.
     - alert: SteadwatchCacheStale
       expr: |
         count by (namespace, job, instance, watched_cluster) (
@@ -39,7 +40,7 @@ spec:
         summary: "{{ $labels.job }}: {{ $value }} caches of {{ $labels.instance }}{{ with $labels.watched_cluster }} for cluster {{ . }}{{ end }} have been stale for 10 minutes."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/informer-stale.md
 
-    # One incident, such as a failover of a load balancer, costs each informer one or two.
+    # A single incident, such as the failover of a load balancer, adds only one or two to the count of each informer.
     - alert: SteadwatchWatchesUnreliable
       expr: |
         count by (namespace, job, watched_cluster) (
@@ -50,7 +51,7 @@ spec:
         severity: warning
         audience: platform
       annotations:
-        summary: "{{ $labels.job }}: the watches of {{ $value }} informers{{ with $labels.watched_cluster }} in cluster {{ . }}{{ end }} keep going silent or missing changes, so it reacts late."
+        summary: "{{ $labels.job }}: the watches of {{ $value }} informers{{ with $labels.watched_cluster }} in cluster {{ . }}{{ end }} keep going silent or missing changes, so the operator reacts late."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/watches-unreliable.md
 
     - alert: SteadwatchCallbackFailing

@@ -260,7 +260,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, audience: tenant, kind: Snapshot, namespace: shop, object_namespace: shop}
       exp_annotations:
-        summary: Snapshot objects in namespace shop have been paused for a day, now 2 of them.
+        summary: Snapshot objects in namespace shop have been paused for a day. 2 are currently paused.
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/objects-paused.md
 
 - name: everything is wrong, and only the leader counts
