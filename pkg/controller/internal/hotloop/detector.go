@@ -13,20 +13,20 @@ const (
 	// reconcile. Any further event is new work.
 	MaxPerReconcile = 1000
 
-	// threshold is the number of repetitions after which a key is suspected.
-	threshold = 20
-	// maxInconclusive is how many reconciles in a row may fail without writing, and leave the key
+	// iterationThreshold is the number of repetitions after which a key is suspected.
+	iterationThreshold = 20
+	// maxFailuresWithoutWrite is how many reconciles in a row may fail without writing, and leave the key
 	// suspected. An occasional conflict must not end a suspicion, but a lasting error has to.
-	maxInconclusive = 3
+	maxFailuresWithoutWrite = 3
 )
 
 // state is one of the states in the package comment.
 type state int
 
 const (
-	counting state = iota // The key is not suspected.
-	delayed               // The key is suspected, and echoes wait for its requeue.
-	probing               // The key is suspected, and echoes enqueue it to test whether it still loops.
+	notSuspected state = iota // The key is not suspected.
+	delayed                   // The key is suspected, and echoes wait for its requeue.
+	probing                   // The key is suspected, and echoes enqueue it to test whether it still loops.
 )
 
 // Reconcile describes a reconcile that has ended.
@@ -54,19 +54,19 @@ type Cause struct {
 // Detector follows the events and the reconciles of one key. The zero value is ready to use. A
 // Detector is not safe for concurrent use.
 type Detector struct {
-	state       state
-	repetitions int
-	deadline    time.Time // The next repetition has to be enqueued by this time.
-	cause       *Cause    // The cause of the latest repetition.
-	// inconclusive counts the latest reconciles that have all failed without writing.
-	inconclusive int
+	state      state
+	iterations int
+	deadline   time.Time // The next repetition has to be enqueued by this time.
+	cause      *Cause    // The cause of the latest repetition.
+	// failuresWithoutWrite counts the latest reconciles that have all failed without writing.
+	failuresWithoutWrite int
 
 	history history
 	// triggeredBy is the highest kind among the events that the next reconcile has to handle.
 	triggeredBy eventKind
-	// candidates lists the reconciles that have met the first two conditions for a repetition,
+	// pendingIterations lists the reconciles that have met the first two conditions for a repetition,
 	// oldest first. The echo of any write of such a reconcile confirms it as a repetition.
-	candidates []writtenVersions
+	pendingIterations []writtenVersions
 
 	// An event can arrive before the response to its write, so events that arrive during a
 	// reconcile are buffered until End has received the writes.
@@ -78,7 +78,7 @@ type Detector struct {
 // whether the key is suspected. After End, the caller must requeue a suspected key, because no
 // echo may enqueue it.
 func (d *Detector) Suspicion() *Cause {
-	if d.state == counting {
+	if d.state == notSuspected {
 		return nil
 	}
 	return d.cause
@@ -110,12 +110,12 @@ func (d *Detector) Begin() { d.isReconciling = true }
 // End records the end of a reconcile. It reports whether the events that have arrived since Begin
 // enqueue the key now.
 func (d *Detector) End(r Reconcile) (enqueues bool) {
-	d.endDelayOrSuspicion(r)
+	d.advanceState(r)
 	changes := d.history.addWrites(r)
-	if len(changes) > 0 && d.mayBeRepetition(r) {
-		d.candidates = append(d.candidates, changes)
-		if len(d.candidates) > threshold { // The events of some writes never reach the queue.
-			d.candidates = d.candidates[1:]
+	if len(changes) > 0 && d.mayBeIteration(r) {
+		d.pendingIterations = append(d.pendingIterations, changes)
+		if len(d.pendingIterations) > iterationThreshold { // The events of some writes never reach the queue.
+			d.pendingIterations = d.pendingIterations[1:]
 		}
 	}
 
@@ -126,39 +126,39 @@ func (d *Detector) End(r Reconcile) (enqueues bool) {
 	}
 	d.history.prune(r)
 
-	if d.state == counting && d.repetitions >= threshold && d.cause != nil {
+	if d.state == notSuspected && d.iterations >= iterationThreshold && d.cause != nil {
 		d.state = delayed
 	}
 	return d.needsReconcile()
 }
 
-// endDelayOrSuspicion makes the transitions that depend on the time of a reconcile: from delayed to
+// advanceState makes the transitions that depend on the time of a reconcile: from delayed to
 // probing, and back to counting from zero.
-func (d *Detector) endDelayOrSuspicion(r Reconcile) {
+func (d *Detector) advanceState(r Reconcile) {
 	if r.HasFailed && !r.HasWritten {
-		d.inconclusive++
+		d.failuresWithoutWrite++
 	} else {
-		d.inconclusive = 0
+		d.failuresWithoutWrite = 0
 	}
 
 	switch {
 	case r.isSlow():
-		d.state, d.repetitions = counting, 0
-	case d.state != counting && 0 < d.inconclusive && d.inconclusive <= maxInconclusive:
+		d.state, d.iterations = notSuspected, 0
+	case d.state != notSuspected && 0 < d.failuresWithoutWrite && d.failuresWithoutWrite <= maxFailuresWithoutWrite:
 		d.state = delayed
 	case d.state == delayed && !r.IsDue:
 		// New work has triggered the reconcile, and the delay goes on.
 	case d.state == delayed && r.HasWritten:
 		d.state, d.deadline = probing, r.End.Add(EchoWindow)
 	case r.Enqueued.After(d.deadline):
-		d.state, d.repetitions = counting, 0
+		d.state, d.iterations = notSuspected, 0
 	case d.state == delayed:
 		d.state = probing
 	}
 }
 
-// mayBeRepetition reports whether a reconcile meets the first two conditions for a repetition.
-func (d *Detector) mayBeRepetition(r Reconcile) bool {
+// mayBeIteration reports whether a reconcile meets the first two conditions for a repetition.
+func (d *Detector) mayBeIteration(r Reconcile) bool {
 	switch {
 	case r.isSlow():
 		return false
@@ -180,22 +180,22 @@ func (d *Detector) handle(e Event) {
 	d.triggeredBy = max(d.triggeredBy, kind)
 
 	if kind == ownWrite {
-		d.countRepetition(e)
+		d.countIteration(e)
 	}
 	if precedingRevert != nil { // The write was only a reaction, and the revert is the real cause.
 		d.setCause(*precedingRevert, false)
 	}
 }
 
-// countRepetition counts a repetition if an unconfirmed reconcile has made the write of this echo.
-func (d *Detector) countRepetition(echo Event) {
+// countIteration counts a repetition if an unconfirmed reconcile has made the write of this echo.
+func (d *Detector) countIteration(echo Event) {
 	version := objectVersion{echo.UID, echo.ResourceVersion}
-	n := slices.IndexFunc(d.candidates, func(written writtenVersions) bool { return written[version] })
+	n := slices.IndexFunc(d.pendingIterations, func(written writtenVersions) bool { return written[version] })
 	if n < 0 {
 		return
 	}
-	d.candidates = d.candidates[n+1:]
-	d.repetitions++
+	d.pendingIterations = d.pendingIterations[n+1:]
+	d.iterations++
 	d.deadline = echo.Time.Add(EchoWindow)
 	d.setCause(echo, true)
 	if d.state == probing {
@@ -205,7 +205,7 @@ func (d *Detector) countRepetition(echo Event) {
 
 // noteNewWork records an event that is not an echo.
 func (d *Detector) noteNewWork() {
-	d.triggeredBy, d.repetitions, d.candidates = newWork, 0, nil
+	d.triggeredBy, d.iterations, d.pendingIterations = newWork, 0, nil
 }
 
 // setCause makes an echo the cause of the loop, unless the echo has no description.
@@ -223,6 +223,6 @@ func (d *Detector) needsReconcile() bool {
 	case newWork:
 		return true
 	}
-	echoesWait := d.state == delayed || d.state == probing && len(d.candidates) > 0
+	echoesWait := d.state == delayed || d.state == probing && len(d.pendingIterations) > 0
 	return !echoesWait
 }

@@ -111,7 +111,7 @@ func (p *player) verdict() string {
 }
 
 // rounds repeats a script often enough for a loop to be suspected.
-func rounds(script string) string { return strings.Repeat(script+" ", threshold+5) }
+func rounds(script string) string { return strings.Repeat(script+" ", iterationThreshold+5) }
 
 func TestWhatIsSuspected(t *testing.T) {
 	for _, test := range []struct{ name, round, want string }{
@@ -141,7 +141,7 @@ func TestWhatIsSuspected(t *testing.T) {
 		{"a slow watch", "run:a wait echo", "none"},
 		{"a slow other writer", "run:a echo run wait set:a", "none"},
 		{"a slow deleter", "run:create echo run wait delete", "none"},
-		{"repetitions that are far apart", "due:a echo run:a echo run wait", "none"},
+		{"iterations that are far apart", "due:a echo run:a echo run wait", "none"},
 	} {
 		if got := play(rounds(test.round)).verdict(); got != test.want {
 			t.Errorf("%s: got the verdict %q, want %q", test.name, got, test.want)
@@ -153,13 +153,13 @@ func TestWhatIsSuspected(t *testing.T) {
 func TestLoopOfThePackageComment(t *testing.T) {
 	until := func(reconcile int) string { return strings.Repeat("run:a echo ", reconcile-1) }
 	for script, want := range map[string]state{
-		until(23):                                  counting,
+		until(23):                                  notSuspected,
 		until(24):                                  delayed,
 		until(24) + "wait due:a echo":              probing,
 		until(24) + "wait due:a echo run":          probing,
 		until(24) + "wait due:a echo run:a":        probing,
 		until(24) + "wait due:a echo run:a echo":   delayed,
-		until(24) + "wait due:a echo run wait due": counting,
+		until(24) + "wait due:a echo run wait due": notSuspected,
 	} {
 		if got := play(script).state; got != want {
 			t.Errorf("%s: got the state %d, want %d", script, got, want)
@@ -168,28 +168,28 @@ func TestLoopOfThePackageComment(t *testing.T) {
 }
 
 func TestWhatHappensToASuspectedKey(t *testing.T) {
-	const own, fight, spec, recreate = "run:a echo", "run:a echo set:a", "run:spec echo", "run:delete echo run:create echo"
+	const own, reverted, spec, recreate = "run:a echo", "run:a echo set:a", "run:spec echo", "run:delete echo run:create echo"
 	for _, test := range []struct {
 		name, round, then string
 		wantEnqueued      bool // by the last event
 		want              string
 	}{
 		{"an own write waits", own, "", false, "own write"},
-		{"a revert waits", fight, "", false, "revert"},
-		{"a reaction waits", spec, "set:status", false, "own write"},
+		{"a revert waits", reverted, "", false, "revert"},
+		{"a spec response waits", spec, "set:status", false, "own write"},
 		{"an edit enqueues the key", own, "set:b", true, "own write"},
 		{"an edit does not end the delay", own, "set:b run:a echo", false, "own write"},
 		{"after the delay, one echo enqueues the key", own, "wait due:a echo", true, "own write"},
 		{"the echo after that waits", own, "wait due:a echo run:a echo", false, "own write"},
-		{"so does an echo that precedes the confirmation", spec, "wait due:spec echo run:spec set:status", false, "own write"},
+		{"an echo waits while an iteration is pending", spec, "wait due:spec echo run:spec set:status", false, "own write"},
 		{"a failure keeps its backoff", own, "wait fail:a echo", false, "own write"},
 		{"a failure without a write ends nothing", own, "wait fail wait due:a echo run:a echo", false, "own write"},
-		{"a repair is followed by the next delay at once", fight, "wait due:a echo", false, "revert"},
+		{"a repair is followed by the next delay at once", reverted, "wait due:a echo", false, "revert"},
 		{"a deletion after a long delay is an echo", recreate, "wait wait due:delete echo run:create echo", false, "revert"},
 
 		{"the suspicion ends if the key stops writing", own, "wait due other", true, "none"},
 		{"it ends if the key writes only because time has passed", own, "wait due:a echo run wait due:a echo", true, "none"},
-		{"it ends if the other writer has left", fight, "wait due:a echo wait due other", true, "none"},
+		{"it ends if the other writer has left", reverted, "wait due:a echo wait due other", true, "none"},
 		{"it ends if the key only writes new work", own, "wait due:a echo " + strings.Repeat("run:a other echo run ", 100), true, "none"},
 		{"it ends if the key only fails", own, "wait fail wait fail wait fail wait fail other", true, "none"},
 		{"it ends if a reconcile is slow", own, "slow:a echo", true, "none"},
@@ -227,11 +227,11 @@ func TestOldObjectsAreForgotten(t *testing.T) {
 }
 
 // EnqueueSelf drops the event of a write of the status, so that write is never confirmed.
-func TestCandidatesAreBounded(t *testing.T) {
+func TestPendingIterationsAreBounded(t *testing.T) {
 	p := play("run:a echo " + strings.Repeat("due:a echo run:status ", 100))
 
-	if got := len(p.candidates); got != threshold {
-		t.Errorf("got %d candidates, want the latest %d", got, threshold)
+	if got := len(p.pendingIterations); got != iterationThreshold {
+		t.Errorf("got %d pending iterations, want the latest %d", got, iterationThreshold)
 	}
 }
 

@@ -34,7 +34,7 @@ type eventKind int
 
 const (
 	noEvent eventKind = iota
-	reaction
+	specResponse
 	ownWrite
 	revert
 	newWork
@@ -184,7 +184,7 @@ func (o *writtenObject) classifyOtherChange(e Event) eventKind {
 		own.fields, own.revertedBy = slices.DeleteFunc(slices.Clone(own.fields), isChanged), new(e)
 		return revert
 	case own.isNewSpec && !e.RaisesGeneration:
-		return reaction
+		return specResponse
 	}
 	return newWork
 }
