@@ -6,77 +6,89 @@ import (
 )
 
 const (
-	// EchoWindow is how long after a write an event can still be an echo of that write. It is
-	// also the longest that a reconcile, or the gap between two repetitions, may take in a hot loop.
+	// EchoWindow is how long after a write an event can still count as an echo (a result of that
+	// write). It also limits how slow a hot loop can be. A loop is not detected if a reconcile, or
+	// the gap between two iterations, takes longer than EchoWindow.
 	EchoWindow = 3 * time.Second
-	// MaxPerReconcile is how many writes, and how many events, a Detector follows during one
-	// reconcile. Any further event is new work.
+	// MaxPerReconcile is the maximum number of writes, and also of events, that are tracked during
+	// one reconcile. Any further events are treated as unrelated to the key's writes.
 	MaxPerReconcile = 1000
 
-	// iterationThreshold is the number of repetitions after which a key is suspected.
+	// iterationThreshold is the number of consecutive loop iterations after which a key is
+	// suspected of a hot loop.
 	iterationThreshold = 20
-	// maxFailuresWithoutWrite is how many reconciles in a row may fail without writing, and leave the key
-	// suspected. An occasional conflict must not end a suspicion, but a lasting error has to.
+	// maxFailuresWithoutWrite is how many times in a row a key can fail without writing and still
+	// be suspected of a hot loop. An occasional conflict must not end the suspicion, but a
+	// persistent error must end it.
 	maxFailuresWithoutWrite = 3
 )
 
-// state is one of the states in the package comment.
+// state records whether a key is suspected of a hot loop, and whether it is currently being slowed
+// down. The package comment describes the transitions.
 type state int
 
 const (
-	notSuspected state = iota // The key is not suspected.
-	delayed                   // The key is suspected, and echoes wait for its requeue.
-	probing                   // The key is suspected, and echoes enqueue it to test whether it still loops.
+	// notSuspected means that every event enqueues the key.
+	notSuspected state = iota
+	// delayed means that the key is suspected. Events that result from its writes do not enqueue
+	// it, so it waits for its requeue.
+	delayed
+	// probing means that the key is suspected and its delay is over. Events that result from its
+	// writes enqueue it, to test whether the loop continues.
+	probing
 )
 
-// Reconcile describes a reconcile that has ended.
+// Reconcile describes a finished reconcile.
 type Reconcile struct {
 	Enqueued, Start, End time.Time
-	// IsDue is true if the time for a retry, a RequeueAfter or the end of a delay had come, so that
-	// the reconcile would also have run without an event.
+	// IsDue is true if a retry, a RequeueAfter or the end of a hot loop delay was due. In that
+	// case, the reconcile would have run even without an event.
 	IsDue     bool
 	HasFailed bool
-	// HasWritten is true if any write has succeeded. Unlike Writes, it includes deletions.
+	// HasWritten is true if any write succeeded. Unlike Writes, it includes deletions.
 	HasWritten bool
 	Writes     []Write
 }
 
 func (r Reconcile) isSlow() bool { return r.End.Sub(r.Start) >= EchoWindow }
 
-// Cause describes what keeps a loop going.
+// Cause describes the event that keeps a hot loop going.
 type Cause struct {
-	// Trigger is the Event.Trigger of a recent echo. It is never nil.
+	// Trigger is the Event.Trigger of a recent event in the loop. It is never nil.
 	Trigger any
-	// IsOwnWrite is true if that echo is an own write, and false if it is a revert.
+	// IsOwnWrite is true if that event reports the key's own write. It is false if the event
+	// reverted such a write.
 	IsOwnWrite bool
 }
 
-// Detector follows the events and the reconciles of one key. The zero value is ready to use. A
-// Detector is not safe for concurrent use.
+// Detector decides whether one key is in a hot loop, based on the key's events and reconciles. The
+// zero value is ready to use. A Detector is not safe for concurrent use.
 type Detector struct {
 	state      state
-	iterations int
-	deadline   time.Time // The next repetition has to be enqueued by this time.
-	cause      *Cause    // The cause of the latest repetition.
-	// failuresWithoutWrite counts the latest reconciles that have all failed without writing.
+	iterations int       // the number of consecutive loop iterations
+	deadline   time.Time // the count is reset if the key is next enqueued after this time
+	cause      *Cause    // the cause of the latest iteration
+	// failuresWithoutWrite is the number of consecutive reconciles that failed without writing.
 	failuresWithoutWrite int
 
 	history history
-	// triggeredBy is the highest kind among the events that the next reconcile has to handle.
+	// triggeredBy is the highest eventKind among the events that trigger the next reconcile.
 	triggeredBy eventKind
-	// pendingIterations lists the reconciles that have met the first two conditions for a repetition,
-	// oldest first. The echo of any write of such a reconcile confirms it as a repetition.
+	// pendingIterations lists the reconciles for which mayBeIteration returned true, oldest first.
+	// Such a reconcile is counted as an iteration when the event for one of its writes arrives.
 	pendingIterations []writtenVersions
 
-	// An event can arrive before the response to its write, so events that arrive during a
-	// reconcile are buffered until End has received the writes.
+	// An event can arrive before the response to the write that caused it. Events that arrive
+	// during a reconcile are therefore buffered until End receives the responses.
 	isReconciling bool
 	buffered      []Event
 }
 
-// Suspicion returns the cause of the loop, or nil if the key is not suspected. Only End changes
-// whether the key is suspected. After End, the caller must requeue a suspected key, because no
-// echo may enqueue it.
+// Suspicion returns the cause of the hot loop, or nil if the key is not suspected of a loop. Only
+// End changes whether the key is suspected.
+//
+// If the key is suspected after End, the caller must schedule a requeue. The Detector can hold back
+// the key's events, so the key might otherwise never be reconciled again.
 func (d *Detector) Suspicion() *Cause {
 	if d.state == notSuspected {
 		return nil
@@ -84,13 +96,16 @@ func (d *Detector) Suspicion() *Cause {
 	return d.cause
 }
 
-// NeedsFields reports whether Observe needs the Fields and the Trigger of an object's events. That
-// is the case only for objects that the key has written recently.
+// NeedsFields reports whether the caller must set Event.Fields and Event.Trigger in the events for
+// the object with the given UID. They are needed only for objects that the key's reconciles wrote
+// recently.
 func (d *Detector) NeedsFields(uid string) bool { return d.history.objects[uid] != nil }
 
-// Observe records an event and reports whether it enqueues the key now. If it does not, the event
-// is not lost: either a reconcile is running and End decides, or the key is suspected and has been
-// requeued.
+// Observe records an event and reports whether the caller should enqueue the key now.
+//
+// A result of false does not mean that the event is lost. If a reconcile is running, End decides
+// later whether to enqueue the key. Otherwise the key is suspected of a hot loop, and a requeue is
+// already scheduled.
 func (d *Detector) Observe(e Event) (enqueues bool) {
 	switch {
 	case !d.isReconciling:
@@ -107,14 +122,15 @@ func (d *Detector) Observe(e Event) (enqueues bool) {
 // Begin records the start of a reconcile.
 func (d *Detector) Begin() { d.isReconciling = true }
 
-// End records the end of a reconcile. It reports whether the events that have arrived since Begin
-// enqueue the key now.
+// End records the end of a reconcile. It reports whether the caller should enqueue the key now
+// because of events that arrived since Begin.
 func (d *Detector) End(r Reconcile) (enqueues bool) {
 	d.advanceState(r)
 	changes := d.history.addWrites(r)
 	if len(changes) > 0 && d.mayBeIteration(r) {
 		d.pendingIterations = append(d.pendingIterations, changes)
-		if len(d.pendingIterations) > iterationThreshold { // The events of some writes never reach the queue.
+		// Limit the list, because the events for some writes never reach the queue.
+		if len(d.pendingIterations) > iterationThreshold {
 			d.pendingIterations = d.pendingIterations[1:]
 		}
 	}
@@ -132,8 +148,9 @@ func (d *Detector) End(r Reconcile) (enqueues bool) {
 	return d.needsReconcile()
 }
 
-// advanceState makes the transitions that depend on the time of a reconcile: from delayed to
-// probing, and back to counting from zero.
+// advanceState updates the Detector's state after the reconcile r. If the key's delay is over, it
+// starts to test whether the hot loop continues. If r was slow or the loop did not continue in
+// time, it stops suspecting the key and resets the count of iterations.
 func (d *Detector) advanceState(r Reconcile) {
 	if r.HasFailed && !r.HasWritten {
 		d.failuresWithoutWrite++
@@ -147,7 +164,7 @@ func (d *Detector) advanceState(r Reconcile) {
 	case d.state != notSuspected && 0 < d.failuresWithoutWrite && d.failuresWithoutWrite <= maxFailuresWithoutWrite:
 		d.state = delayed
 	case d.state == delayed && !r.IsDue:
-		// New work has triggered the reconcile, and the delay goes on.
+		// The delay is not over. The reconcile was triggered by an unrelated event.
 	case d.state == delayed && r.HasWritten:
 		d.state, d.deadline = probing, r.End.Add(EchoWindow)
 	case r.Enqueued.After(d.deadline):
@@ -157,7 +174,9 @@ func (d *Detector) advanceState(r Reconcile) {
 	}
 }
 
-// mayBeIteration reports whether a reconcile meets the first two conditions for a repetition.
+// mayBeIteration reports whether the reconcile r could be an iteration of a hot loop. The reconcile
+// must be fast, and must be triggered by the key's own write or by a revert of that write. An own
+// write does not count if a retry or requeue was due anyway, unless the reconcile failed.
 func (d *Detector) mayBeIteration(r Reconcile) bool {
 	switch {
 	case r.isSlow():
@@ -170,7 +189,8 @@ func (d *Detector) mayBeIteration(r Reconcile) bool {
 	return false
 }
 
-// handle classifies an event, and counts a repetition if the event confirms one.
+// handle classifies an event and updates the count of loop iterations. The event for the key's own
+// write can increment the count, and an unrelated event resets the count.
 func (d *Detector) handle(e Event) {
 	kind, precedingRevert := d.history.classify(e)
 	if kind == newWork {
@@ -182,12 +202,14 @@ func (d *Detector) handle(e Event) {
 	if kind == ownWrite {
 		d.countIteration(e)
 	}
-	if precedingRevert != nil { // The write was only a reaction, and the revert is the real cause.
+	// The write only repaired a revert, so report the revert as the cause of the loop.
+	if precedingRevert != nil {
 		d.setCause(*precedingRevert, false)
 	}
 }
 
-// countIteration counts a repetition if an unconfirmed reconcile has made the write of this echo.
+// countIteration handles the event for one of the key's own writes. If the write was made by a
+// reconcile in d.pendingIterations, countIteration counts that reconcile as a loop iteration.
 func (d *Detector) countIteration(echo Event) {
 	version := objectVersion{echo.UID, echo.ResourceVersion}
 	n := slices.IndexFunc(d.pendingIterations, func(written writtenVersions) bool { return written[version] })
@@ -203,19 +225,22 @@ func (d *Detector) countIteration(echo Event) {
 	}
 }
 
-// noteNewWork records an event that is not an echo.
+// noteNewWork records an event that is unrelated to the key's own writes. It resets the count of
+// loop iterations.
 func (d *Detector) noteNewWork() {
 	d.triggeredBy, d.iterations, d.pendingIterations = newWork, 0, nil
 }
 
-// setCause makes an echo the cause of the loop, unless the echo has no description.
+// setCause records the given event as the cause of the hot loop. It does nothing if the event's
+// Trigger is nil.
 func (d *Detector) setCause(echo Event, isOwnWrite bool) {
 	if echo.Trigger != nil {
 		d.cause = &Cause{Trigger: echo.Trigger, IsOwnWrite: isOwnWrite}
 	}
 }
 
-// needsReconcile reports whether the events since the previous reconcile enqueue the key now.
+// needsReconcile reports whether the key should be enqueued now because of the events since its
+// previous reconcile. It returns false if those events are being held back to slow down a hot loop.
 func (d *Detector) needsReconcile() bool {
 	switch d.triggeredBy {
 	case noEvent:

@@ -9,20 +9,20 @@ import (
 
 // player feeds a Detector from a script. Each word of the script takes 10 ms:
 //
-//	run           a reconcile that an event has triggered
-//	due           a reconcile that is due
-//	fail          a reconcile that is due, and fails
+//	run           a reconcile that is triggered by an event
+//	due           a reconcile for a requeue that is due
+//	fail          a reconcile that is due and fails
 //	slow          a reconcile that takes EchoWindow
-//	queued        a reconcile that waits for a worker for EchoWindow
-//	run:FIELD     any of these, and it changes a field. Only the field "spec" raises the generation.
-//	run:same      it sends the patch that it always sends
-//	run:create    it creates the object again
-//	run:new       it creates an object with a new name
-//	run:delete    it deletes the object
-//	echo          the event of the latest write
-//	set:FIELD     another writer changes a field of the object
-//	delete        another writer deletes the object
-//	other         an event of another object
+//	queued        a reconcile that first waits EchoWindow for a worker
+//	run:FIELD     the reconcile (of any kind above) changes FIELD; only "spec" raises the generation
+//	run:same      the reconcile sends the same patch as always
+//	run:create    the reconcile recreates the object
+//	run:new       the reconcile creates an object with a new name
+//	run:delete    the reconcile deletes the object
+//	echo          the event for the latest write arrives
+//	set:FIELD     another client changes a field of the object
+//	delete        another client deletes the object
+//	other         an event for another object arrives
 //	wait          EchoWindow passes
 type player struct {
 	Detector
@@ -55,7 +55,7 @@ func play(script string) *player {
 	return p
 }
 
-// change changes the object, and returns the event for that.
+// change changes the object, and returns the resulting event.
 func (p *player) change(field string) Event {
 	isAdded := field == "new" || field == "create"
 	if isAdded {
@@ -149,7 +149,7 @@ func TestWhatIsSuspected(t *testing.T) {
 	}
 }
 
-// The detector's first reconcile is number 2 in the package comment.
+// The first reconcile that the Detector sees is number 2 in the package comment's example.
 func TestLoopOfThePackageComment(t *testing.T) {
 	until := func(reconcile int) string { return strings.Repeat("run:a echo ", reconcile-1) }
 	for script, want := range map[string]state{
@@ -171,7 +171,7 @@ func TestWhatHappensToASuspectedKey(t *testing.T) {
 	const own, reverted, spec, recreate = "run:a echo", "run:a echo set:a", "run:spec echo", "run:delete echo run:create echo"
 	for _, test := range []struct {
 		name, round, then string
-		wantEnqueued      bool // by the last event
+		wantEnqueued      bool // whether the last event enqueues the key
 		want              string
 	}{
 		{"an own write waits", own, "", false, "own write"},
@@ -226,7 +226,7 @@ func TestOldObjectsAreForgotten(t *testing.T) {
 	}
 }
 
-// EnqueueSelf drops the event of a write of the status, so that write is never confirmed.
+// EnqueueSelf drops the events for status updates, so these iterations stay pending forever.
 func TestPendingIterationsAreBounded(t *testing.T) {
 	p := play("run:a echo " + strings.Repeat("due:a echo run:status ", 100))
 

@@ -1,123 +1,137 @@
-// Package hotloop decides whether one key of a queue is suspected of a hot loop, and how long a
-// suspected key waits.
+// Package hotloop detects hot loops. In a hot loop, each reconcile of a key changes an object, and
+// the event for that change triggers the next reconcile. The package decides whether a key is
+// suspected of a hot loop, and how long a suspected key is delayed.
 //
-// A controller that makes progress through its own writes looks exactly like a loop, and no rule
-// can tell the two apart. A wrong verdict must therefore be cheap: a suspected key is only slowed
-// down, and it is tested again after every delay.
+// A controller that makes progress through its own writes looks exactly like a hot loop, and no
+// rule can tell the two apart. A false positive must therefore do little harm. A suspected key is
+// only slowed down, and it is tested again after every delay.
 //
-// A [Detector] is a state machine without a clock and without a lock. The queue creates a Detector
-// for a key that is enqueued within 3 seconds after a reconcile that has written something. From
-// then on, the queue tells the Detector about each event and each reconcile of that key.
+// A [Detector] is a state machine for one key. It does not read the clock and is not safe for
+// concurrent use. The queue creates a Detector when a key is enqueued within 3 seconds after a
+// reconcile that wrote something. From then on, the queue reports each event and each reconcile of
+// that key to the Detector. In this package, "the key writes" means that a reconcile of the key
+// writes.
 //
 // # Echoes
 //
-// An echo is an event that follows from a write of the key, and that arrives within 3 seconds
-// ([EchoWindow]) of that write. There are three kinds:
+// An echo is an event that results from a write of the key and arrives within 3 seconds
+// ([EchoWindow]) of that write. There are three kinds of echoes:
 //
-//   - An own write is the event of a create, an update or a patch that the key has sent. The event
-//     has the same resourceVersion as the response.
-//   - A revert is the deletion of an object that the key has written, also if the key itself has
-//     deleted the object. Another writer's change to a field that the key has changed is a revert
-//     too, but only the first such change after each write.
-//   - A reaction is how an object's own controller responds to a new spec, usually in the status.
-//     After the key has created an object or raised its generation, any other change that keeps the
-//     generation counts as a reaction.
+//   - An own write is the event for a create, update or patch that the key sent. The event has the
+//     same resourceVersion as the API server's response.
+//   - A revert is an event that undoes a write of the key. Either another client changes a field
+//     that the key changed, or an object that the key wrote is deleted. For a field, only the first
+//     such change after each write counts. A deletion counts even if the key itself deleted the
+//     object.
+//   - A spec response is the reaction of another controller to a spec that the key wrote. For
+//     example, the Deployment controller updates the status of a new Deployment. After the key
+//     creates an object or raises its generation, any other change that keeps the generation counts
+//     as a spec response.
 //
-// Every other event is new work, and so are a resync and a call of Add. A retry or a requeue is
-// neither an echo nor new work. Two events look like own writes, but count as new work:
+// Every other event counts as new work. Resyncs and calls of Queue.Add also count as new work. A
+// retry or a requeue is neither an echo nor new work. Two kinds of events look like own writes, but
+// count as new work:
 //
-//   - The event of the first write that the Detector sees for an object. Writing one object after
-//     another is progress. This does not apply if the key recreates an object after a revert.
-//   - The event that matches the response to a resent patch, unless a revert came between the two
-//     patches. A resent patch changes nothing, so its response has the object's current
-//     resourceVersion, which another writer may have caused.
+//   - The event for the first write to an object that the Detector sees. A key that writes one
+//     object after another is making progress. This exception does not apply if the key recreates
+//     an object after a revert.
+//   - The event that matches the response to a patch, if the key sent the same patch twice with no
+//     revert in between. The second patch changes nothing. Its response contains the object's
+//     current resourceVersion, which might come from another client's write.
 //
-// # Repetitions
+// # Iterations
 //
-// A reconcile is a repetition if all of the following are true:
+// The Detector counts the iterations of a possible loop. A reconcile counts as an iteration if all
+// of the following conditions are true:
 //
-//  1. An own write or a revert has triggered the reconcile, and no new work has. A reaction alone
-//     is not enough.
-//  2. An own write counts only if the reconcile would not have run without it. If a retry or a
-//     requeue is due, the reconcile might be writing merely because time has passed. A reconcile
-//     that fails is exempt from this condition, so that its echoes cannot cut its backoff short.
-//  3. The reconcile changes an object. A response does not tell whether it has, so the Detector
-//     counts the repetition only when the event of the write arrives. If new work arrives first,
-//     the repetition is not counted: a live read may have shown the reconcile that work already.
+//  1. The reconcile was triggered by an own write or a revert, and not by any new work. A spec
+//     response alone is not enough.
+//  2. If the trigger was an own write, no retry or requeue was due. A reconcile that was due would
+//     have run anyway, and might write only because time has passed. This condition does not apply
+//     to a reconcile that fails, so that its echoes cannot shorten its backoff.
+//  3. The reconcile changes an object. The response to a write does not show whether the object
+//     changed, so the iteration stays pending until the event for the write arrives. If new work
+//     arrives first, the iteration is not counted. The reconcile might already have seen that new
+//     work by reading from the API server.
 //
 // # States
 //
-//	counting ── 20 repetitions ──► delayed ── the requeue ──► probing
-//	    ▲                             ▲                        │   │
-//	    │                             └───── a repetition ─────┘   │
-//	    └───────────────── 3 seconds without a repetition ─────────┘
+//	notSuspected ── 20 iterations ──► delayed ── the requeue ──► probing
+//	     ▲                               ▲                        │   │
+//	     │                               └───── an iteration ─────┘   │
+//	     └────────────────── 3 seconds without an iteration ──────────┘
 //
-// While the key is counting, it is not suspected, and every event enqueues it. The count starts
-// again from zero after new work, and after 3 seconds without a repetition. Time that the key spends
-// waiting for a worker does not count toward those 3 seconds.
+// While the key is not suspected, every event enqueues it. The count of iterations is reset to zero
+// after new work, and after 3 seconds without an iteration. Time that the key spends waiting for a
+// worker does not count toward those 3 seconds.
 //
-// While the key is delayed or probing, it is suspected. After each of its reconciles, the queue
-// schedules a requeue after [Delay], which is about 2 seconds, unless an earlier requeue is already
-// scheduled. A key that fails waits for its backoff if that is longer. New work enqueues the key at
-// once, and does not change the state. The two states differ in what an echo does:
+// The key is suspected in the states delayed and probing. After each reconcile of a suspected key,
+// the queue schedules a requeue after [Delay] (about 2 seconds), unless an earlier requeue is
+// already scheduled. If the reconcile fails, the key waits for the delay or for its backoff,
+// whichever is longer. New work enqueues the key immediately and does not change the state. The two
+// states differ in how they handle echoes:
 //
-//   - While the key is delayed, echoes wait for the requeue.
-//   - While the key is probing, an echo enqueues it, to test whether it still loops. Once a
-//     reconcile may have been a repetition, further echoes wait for the requeue.
+//   - In the state delayed, echoes do not enqueue the key. The key waits for the requeue.
+//   - In the state probing, an echo enqueues the key, to test whether the loop continues. As soon
+//     as an iteration is pending, further echoes no longer enqueue the key.
 //
-// The Detector has no timer. It notices that 3 seconds have passed at the end of the next reconcile,
-// which for a probing key is usually the next requeue. A reconcile that itself takes 3 seconds or
-// more ends a suspicion at once, and resets the count. A reconcile that fails without writing shows
-// nothing either way, so it returns a suspected key to delayed, but at most three times in a row.
+// The Detector has no timer. It notices that 3 seconds have passed only at the end of the next
+// reconcile. For a probing key, that is usually the reconcile for the next requeue. If a reconcile
+// itself takes 3 seconds or more, the key is no longer suspected and the count is reset. A
+// reconcile that fails without writing does not show whether the loop continues. It returns a
+// suspected key to the state delayed, up to three times in a row.
 //
-// # Example: a loop
+// # Example: a controller that triggers itself
 //
 // Each reconcile writes the current time, in nanoseconds, into the object that it watches.
 //
-//	reconcile  triggered by            what the Detector concludes
-//	1          an edit                 There is no Detector yet.
-//	2          the write of 1          This is new work, because the Detector has not seen the write.
-//	3          the write of 2          This is new work, because it is the first write that it has seen.
-//	4 to 23    the write before        These are own writes, so each reconcile is a repetition.
-//	24         the write of 23         That event has raised the count to 20. When this reconcile
-//	                                   ends, the key is delayed, and the event of its write waits.
-//	25         the requeue             The reconcile was due, so it proves nothing. The key is probing.
-//	26         the write of 25         This is a repetition. The key is delayed again.
+//	reconcile  triggered by        conclusion
+//	1          a user's edit       There is no Detector yet.
+//	2          the write of 1      New work, because the Detector did not see the write.
+//	3          the write of 2      New work, because it is the first write that the Detector saw.
+//	4 to 23    the previous write  Own writes, so each reconcile is an iteration.
+//	24         the write of 23     That event raised the count to 20. After this reconcile, the
+//	                               key is delayed, and the event for its write is held back.
+//	25         the requeue         Not an iteration, because it was due. The key is now probing.
+//	26         the write of 25     An iteration. The key is delayed again.
 //
-// Two reconciles like 25 and 26 follow each delay. A batch job that advances a cursor is treated in
-// the same way, and makes two steps after each delay. If reconcile 26 changes nothing, the key goes
-// on probing, and one of the next two requeues ends the suspicion.
+// Each delay is followed by two reconciles like 25 and 26. A batch job that advances a cursor is
+// treated the same way, so it makes two steps after each delay. If reconcile 26 changes nothing,
+// the key stays in the state probing. One of the next two requeues then ends the suspicion.
 //
-// # Example: a fight
+// # Example: a conflict between two controllers
 //
-// The key wants a ConfigMap to be red, and another controller makes it blue again each time.
+// The key sets the color in a ConfigMap to red, and another controller always changes it back to
+// blue.
 //
-//	event              what the Detector concludes
-//	the key sets red   This is an own write. The reconcile that it triggers finds nothing to do,
-//	                   which neither raises the count nor resets it.
-//	blue is set        This is a revert, because the key has just changed that field. The reconcile
-//	                   that it triggers sets red, and is a repetition.
+//	event                  conclusion
+//	the color becomes red  An own write. It triggers a reconcile that finds nothing to do,
+//	                       which neither raises nor resets the count.
+//	it becomes blue again  A revert, because the key just changed that field. It triggers a
+//	                       reconcile that sets red again, which is an iteration.
 //
-// After 20 rounds the key is delayed, and the ConfigMap stays blue until the requeue. That reconcile
-// is due, but a revert has triggered it too, so it is a repetition and the next delay follows at
-// once. If a user had edited another field between any two of the 20 rounds, that would have been
-// new work, and the count would have started again.
+// After 20 rounds the key is delayed, and the ConfigMap stays blue until the requeue. The reconcile
+// for that requeue was also triggered by a revert. It therefore counts as an iteration even though
+// it was due, and the next delay starts immediately. If a user edits another field during the first
+// 20 rounds, the edit counts as new work and resets the count.
 //
-// # Example: a poller
+// # Example: a controller that polls
 //
-// The key writes probedAt if that is 5 seconds old, and asks for a requeue after 5 seconds.
+// The reconcile updates the field probedAt if its value is 5 seconds old, and requests a requeue
+// after 5 seconds.
 //
-//	reconcile  triggered by      what the Detector concludes
-//	1          the requeue       It writes, but no echo has triggered it.
-//	2          the event of 1    It finds a recent probedAt and writes nothing.
+//	reconcile  triggered by    conclusion
+//	1          the requeue     It writes, but it was not triggered by an echo.
+//	2          the write of 1  It finds a recent probedAt and writes nothing.
 //
-// Neither is a repetition. Now the workers fall behind, and the key waits in the queue for 8
-// seconds each time. The event of each write then triggers a reconcile that writes again, which
-// looks like a loop. But the requeue has also come due during that wait, so the second condition
-// is not met, and the key is never suspected.
+// Neither reconcile is an iteration. Now suppose that the workers fall behind, and the key waits in
+// the queue for 8 seconds each time. The event for each write then triggers a reconcile that writes
+// again, which looks like a loop. However, the requeue also becomes due during that wait. The
+// second condition for an iteration is therefore not met, and the key is never suspected.
 //
 // # Limits
 //
-// docs/queue.md lists the loops that this rule misses, and the healthy controllers that it
-// suspects. If you find another missed loop, add it to that list instead of extending the rule.
+// docs/queue.md lists the loops that these rules miss, and the healthy controllers that they
+// wrongly suspect. If you find another undetected loop, add it to that list instead of extending
+// the rules.
 package hotloop

@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// Event describes an event of an object. The zero value stands for any other reason to enqueue the
-// key, such as a resync, and is always new work.
+// Event describes an informer event for an object. The zero value represents any other reason to
+// enqueue the key, such as a resync, and never counts as part of a hot loop.
 type Event struct {
 	Time                                  time.Time
 	UID, Namespace, Name, ResourceVersion string
 	IsAdded, IsDeleted, RaisesGeneration  bool
 
 	// Fields lists the paths of the changed fields. Trigger is the caller's description of the
-	// event, which is handed back in a Cause. Both may be nil unless Detector.NeedsFields is true.
+	// event, which the Detector returns in a Cause. Both can be nil if Detector.NeedsFields returns
+	// false for the object.
 	Fields  []string
 	Trigger any
 }
@@ -28,57 +29,66 @@ type Write struct {
 	PatchHash uint64
 }
 
-// eventKind classifies an event as the package comment describes. If several events trigger one
-// reconcile, the highest kind decides whether the reconcile can be a repetition.
+// eventKind describes how an event relates to the recent writes of a key. If several events trigger
+// the same reconcile, the highest kind determines whether the reconcile can be part of a hot loop.
+// The package comment defines each kind exactly.
 type eventKind int
 
 const (
 	noEvent eventKind = iota
+	// specResponse means that another controller reacted to a spec that the key wrote.
 	specResponse
+	// ownWrite means that the event reports the key's own write.
 	ownWrite
+	// revert means that a write of the key was undone by a change or a deletion.
 	revert
+	// newWork means that the event is not a result of the key's recent writes.
 	newWork
 )
 
 type objectVersion struct{ uid, resourceVersion string }
 
-// writtenVersions is the set of versions that one reconcile has written.
+// writtenVersions is the set of object versions that one reconcile wrote.
 type writtenVersions map[objectVersion]bool
 
 type objectName struct{ namespace, name string }
 
-// history remembers the recent writes of a key, in order to recognize their echoes.
+// history records the recent writes of a key's reconciles, so that the events that result from
+// those writes can be recognized.
 type history struct {
-	objects   map[string]*writtenObject // The objects that the key has written recently, by UID.
-	deletions map[objectName]Event      // The recent deletions of such objects.
+	objects   map[string]*writtenObject // the objects that the key wrote recently, by UID
+	deletions map[objectName]Event      // the recent deletions of those objects
 
-	wroteAt       time.Time // The end of the latest reconcile that has written anything.
-	previousStart time.Time // The start of the latest reconcile that prune has seen.
+	wroteAt       time.Time // when the latest reconcile with a successful write ended
+	previousStart time.Time // the start time of the reconcile that was last passed to prune
 }
 
 // writtenObject holds the recent writes to one object.
 type writtenObject struct {
-	// writes holds the latest write, and the writes that were sent within EchoWindow before it.
+	// writes holds the latest write, and all writes that were sent up to EchoWindow before it.
 	writes []rememberedWrite
-	// lastChange describes the latest write whose event has arrived. It is nil until then.
+	// lastChange describes the latest write for which an event has arrived. It is nil until the
+	// first such event arrives.
 	lastChange *change
 }
 
 type rememberedWrite struct {
 	Write
-	isResent bool // The write is a patch that is identical to the previous write.
+	isResent bool // true if the write is a patch that is identical to the previous write
 }
 
-// change describes what one of the key's writes has changed.
+// change records which fields of an object were changed by a write, and whether another client
+// reverted them.
 type change struct {
 	sentAt     time.Time
-	isNewSpec  bool     // The write has created the object or raised its generation.
-	fields     []string // The changed fields that have not been reverted yet.
+	isNewSpec  bool     // true if the write created the object or raised its generation
+	fields     []string // the changed fields that have not been reverted yet
 	revertedBy *Event
 }
 
-// addWrites remembers the writes of a reconcile, and returns the new versions among the responses.
-// A write that returns the same resourceVersion as the previous write has changed nothing.
+// addWrites records the writes of a reconcile, and returns the new object versions that they
+// produced. It skips a write that returned the same resourceVersion as the previous write, because
+// such a write changed nothing.
 func (h *history) addWrites(r Reconcile) writtenVersions {
 	changes := writtenVersions{}
 	if r.HasWritten {
@@ -113,8 +123,9 @@ func (o *writtenObject) lastWrite() Write {
 	return o.writes[len(o.writes)-1].Write
 }
 
-// prune forgets the objects and the deletions that can no longer have an echo. It keeps those from
-// the previous reconcile however old they are, so that a loop is recognized again after a delay.
+// prune removes the records of writes and deletions that are older than EchoWindow at the end of
+// the reconcile r. It always keeps the records from r and from the previous reconcile, so that a
+// hot loop is recognized again after a delay.
 func (h *history) prune(r Reconcile) {
 	isOld := func(t time.Time) bool { return t.Before(h.previousStart) && r.End.Sub(t) >= EchoWindow }
 	maps.DeleteFunc(h.objects, func(_ string, o *writtenObject) bool { return isOld(o.lastWrite().SentAt) })
@@ -122,8 +133,9 @@ func (h *history) prune(r Reconcile) {
 	h.previousStart = r.Start
 }
 
-// classify returns the kind of an event, and remembers what later events depend on. If the event is
-// an own write that follows a revert, classify also returns that revert.
+// classify returns how an event relates to the key's recent writes, and updates the history with
+// the event. If the event reports a write that the key made after its previous write was reverted,
+// classify also returns the event for that revert.
 func (h *history) classify(e Event) (_ eventKind, precedingRevert *Event) {
 	o := h.objects[e.UID]
 	if o == nil {
@@ -133,8 +145,8 @@ func (h *history) classify(e Event) (_ eventKind, precedingRevert *Event) {
 		return h.classifyDeletion(o, e), nil
 	}
 	for _, w := range o.writes {
-		// A write that changes nothing returns an older resourceVersion, whose event may have
-		// arrived before the write was sent.
+		// Compare the times too. A write that changes nothing returns the existing resourceVersion,
+		// and the event for that version might have arrived before the write was sent.
 		if w.ResourceVersion == e.ResourceVersion && !e.Time.Before(w.SentAt) {
 			return h.classifyEventOfWrite(o, w, e)
 		}
@@ -142,7 +154,10 @@ func (h *history) classify(e Event) (_ eventKind, precedingRevert *Event) {
 	return o.classifyOtherChange(e), nil
 }
 
-// classifyEventOfWrite classifies an event that has the resourceVersion of the response to w.
+// classifyEventOfWrite classifies an event that has the same resourceVersion as the response to the
+// write w. It usually returns ownWrite. It returns newWork if the event is late, or if w is the
+// first known write to the object or a repeated patch. The last two exceptions do not apply if w
+// follows a revert, which is then returned as precedingRevert.
 func (h *history) classifyEventOfWrite(o *writtenObject, w rememberedWrite, e Event) (_ eventKind, precedingRevert *Event) {
 	if deletion, found := h.deletions[objectName{e.Namespace, e.Name}]; found && e.IsAdded {
 		precedingRevert = &deletion
@@ -161,10 +176,11 @@ func (h *history) classifyEventOfWrite(o *writtenObject, w rememberedWrite, e Ev
 	return ownWrite, precedingRevert
 }
 
-// classifyDeletion classifies the deletion of an object that the key has written.
+// classifyDeletion classifies the deletion of an object that the key wrote. The deletion counts as
+// a revert if it happens soon after one of the key's writes.
 func (h *history) classifyDeletion(o *writtenObject, e Event) eventKind {
-	// The key may have deleted the object itself, a whole delay after it has created the object.
-	// So the time counts from the key's latest write to any object.
+	// Measure the time from the key's latest write to any object. The key might have created the
+	// object, waited for a hot loop delay, and then deleted the object itself.
 	if o.lastChange == nil || e.Time.Sub(h.wroteAt) >= EchoWindow {
 		return newWork
 	}
@@ -172,7 +188,8 @@ func (h *history) classifyDeletion(o *writtenObject, e Event) eventKind {
 	return revert
 }
 
-// classifyOtherChange classifies another writer's change to an object that the key has written.
+// classifyOtherChange classifies a change that another client made to an object that the key wrote.
+// For example, it returns revert if the client changed a field that the key had just changed.
 func (o *writtenObject) classifyOtherChange(e Event) eventKind {
 	own := o.lastChange
 	isChanged := func(field string) bool { return slices.Contains(e.Fields, field) }
@@ -180,7 +197,7 @@ func (o *writtenObject) classifyOtherChange(e Event) eventKind {
 	case own == nil, e.Time.Sub(own.sentAt) >= EchoWindow:
 		return newWork
 	case slices.ContainsFunc(own.fields, isChanged):
-		// The fields are cloned because the caller's Trigger shares them.
+		// Clone the slice before modifying it, because the caller's Trigger also uses it.
 		own.fields, own.revertedBy = slices.DeleteFunc(slices.Clone(own.fields), isChanged), new(e)
 		return revert
 	case own.isNewSpec && !e.RaisesGeneration:
