@@ -63,7 +63,7 @@ func TestPaths(t *testing.T) {
 	} {
 		untyped := func(text string) metav1.Object {
 			o := &unstructured.Unstructured{Object: *fromYAML[map[string]any](t, text)}
-			o.SetGeneration(fromYAML[appsv1.Deployment](t, text).Generation) // YAML has made it a float
+			o.SetGeneration(fromYAML[appsv1.Deployment](t, text).Generation) // YAML decodes it as a float
 			return o
 		}
 		for _, got := range [][]string{

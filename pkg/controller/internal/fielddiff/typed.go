@@ -12,14 +12,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// compareFunc compares two values of one Go type at the current path. As in encoding/json, such a
-// function is built once for each type, so that a comparison does not have to inspect types.
+// compareFunc compares two values of the same Go type, and records the paths of their differences
+// in w. Like the encoders of encoding/json, a compareFunc is built once for each type, so that a
+// comparison does not need to inspect types.
 type compareFunc func(w *walker, a, b reflect.Value)
 
 // compareFuncs caches the results of compareFuncFor. It maps a reflect.Type to a compareFunc.
 var compareFuncs sync.Map
 
-// compareTyped compares two values of any types at the current path. A value is invalid if it is nil.
+// compareTyped compares two Go values and records the paths of their differences in w. The values
+// can have different types, which counts as a difference. An invalid reflect.Value represents nil.
 func compareTyped(w *walker, a, b reflect.Value) {
 	if !a.IsValid() || !b.IsValid() || a.Type() != b.Type() {
 		w.reportIf(a.IsValid() || b.IsValid())
@@ -28,7 +30,8 @@ func compareTyped(w *walker, a, b reflect.Value) {
 	compareFuncFor(a.Type())(w, a, b)
 }
 
-// compareFuncFor returns the compareFunc for a type.
+// compareFuncFor returns the function that compares values of type t. It builds the function on
+// first use and caches it.
 func compareFuncFor(t reflect.Type) compareFunc {
 	compare, found := compareFuncs.Load(t)
 	if !found {
@@ -42,7 +45,7 @@ func newCompareFunc(t reflect.Type) compareFunc {
 	case reflect.TypeFor[metav1.Time]():
 		return compareWith(func(a, b metav1.Time) bool { return a.Time.Equal(b.Time) })
 	case reflect.TypeFor[resource.Quantity]():
-		// Quantity.Equal would compute for minutes if a user has written 1e999999999.
+		// Avoid Quantity.Equal, which takes minutes for a value such as 1e999999999.
 		return compareWith(func(a, b resource.Quantity) bool { return a == b || reflect.DeepEqual(a, b) })
 	case reflect.TypeFor[[]byte]():
 		return compareWith(bytes.Equal)
@@ -50,7 +53,8 @@ func newCompareFunc(t reflect.Type) compareFunc {
 		return compareStringMaps
 	}
 	if reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()) {
-		return compareAsWhole // The Go fields of such a type mean nothing to a user.
+		// The type has a custom JSON encoding, so its Go field names would mean nothing to a user.
+		return compareAsWhole
 	}
 	switch t.Kind() {
 	case reflect.String:
@@ -73,7 +77,8 @@ func newCompareFunc(t reflect.Type) compareFunc {
 	return compareAsWhole
 }
 
-// compareWith returns a compareFunc for the type T that reports the current path unless isEqual is true.
+// compareWith returns a compareFunc that compares two values of type T with isEqual. If the values
+// differ, the compareFunc records the current path.
 func compareWith[T any](isEqual func(a, b T) bool) compareFunc {
 	return func(w *walker, a, b reflect.Value) {
 		valueA, _ := reflect.TypeAssert[T](a)
@@ -91,8 +96,9 @@ func compareStringMaps(w *walker, a, b reflect.Value) {
 	compareMaps(w, mapA, mapB, func(a, b string, isInBoth bool) { w.reportIf(!isInBoth || a != b) })
 }
 
-// elementCompareFunc returns a function that returns the compareFunc for the elements of a pointer,
-// slice or map. That compareFunc is built on first use, because a type may contain itself.
+// elementCompareFunc returns a getter for the function that compares the elements of t. t must be a
+// pointer, slice or map type. The comparison function is built lazily, because t can be a recursive
+// type.
 func elementCompareFunc(t reflect.Type) func() compareFunc {
 	return sync.OnceValue(func() compareFunc { return compareFuncFor(t.Elem()) })
 }
@@ -147,7 +153,7 @@ func newMapCompareFunc(t reflect.Type) compareFunc {
 func newStructCompareFunc(t reflect.Type) compareFunc {
 	type jsonField struct {
 		index   int
-		name    string // The name in JSON. It is empty for an embedded struct whose fields are inlined.
+		name    string // the JSON name, or "" for an embedded struct whose fields are inlined
 		compare compareFunc
 	}
 	var fields []jsonField
@@ -173,8 +179,9 @@ func newStructCompareFunc(t reflect.Type) compareFunc {
 	}
 }
 
-// isTriviallyEqual reports whether two values of one type are equal strings, or both nil. That is
-// true for most fields of an object. If the result is false, the values may still be equal.
+// isTriviallyEqual reports whether a and b are equal strings or are both nil. This fast check
+// covers most fields of an object. If it returns false, the values can still be equal. a and b must
+// have the same type.
 func isTriviallyEqual(a, b reflect.Value) bool {
 	switch a.Kind() {
 	case reflect.String:
@@ -185,7 +192,8 @@ func isTriviallyEqual(a, b reflect.Value) bool {
 	return false
 }
 
-// compareAt compares two values that are one element below the current path.
+// compareAt calls compare for a and b, with element appended to the current path. If the path
+// reaches maxDepth, it compares the values as a whole instead.
 func (w *walker) compareAt(element pathElement, compare compareFunc, a, b reflect.Value) {
 	if !w.enter(element) {
 		return
@@ -197,7 +205,7 @@ func (w *walker) compareAt(element pathElement, compare compareFunc, a, b reflec
 	w.leave()
 }
 
-// reportAt records a difference one element below the current path.
+// reportAt records a difference at the current path followed by element.
 func (w *walker) reportAt(element pathElement) {
 	if w.enter(element) {
 		w.reportIf(true)

@@ -2,8 +2,8 @@ package fielddiff
 
 import "reflect"
 
-// compareUnstructured compares two values of decoded JSON at the current path. A value is nil if its
-// object lacks the path.
+// compareUnstructured compares two decoded JSON values and records the paths of their differences.
+// a or b is nil if the field is missing from that version of the object.
 func (w *walker) compareUnstructured(a, b any) {
 	textA, isTextA := a.(string)
 	mapA, isMapA := a.(map[string]any)
@@ -16,7 +16,8 @@ func (w *walker) compareUnstructured(a, b any) {
 	case len(w.path) == maxDepth:
 		w.reportIf(!reflect.DeepEqual(a, b))
 	case isMapA && isMapB, len(mapA) > 0 && b == nil, len(mapB) > 0 && a == nil:
-		// A missing map counts as empty, so that the first label has the same path as a later one.
+		// Treat a missing map as empty. For example, adding the first label is then reported as
+		// .metadata.labels.app instead of .metadata.labels.
 		compareMaps(w, mapA, mapB, func(a, b any, _ bool) { w.compareUnstructured(a, b) })
 	case isListA && isListB && len(listA) == len(listB):
 		for n := range listA {
