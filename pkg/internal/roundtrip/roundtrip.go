@@ -3,8 +3,8 @@ package roundtrip
 
 import "net/http"
 
-// Func allows the use of an ordinary function as an http.RoundTripper, as http.HandlerFunc does for
-// an http.Handler.
+// Func is an adapter that allows an ordinary function to be used as an http.RoundTripper. It is the
+// client-side equivalent of http.HandlerFunc.
 type Func func(*http.Request) (*http.Response, error)
 
 // RoundTrip calls f.
