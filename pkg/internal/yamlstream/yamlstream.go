@@ -8,13 +8,15 @@ import (
 	"iter"
 )
 
-// Decoder is implemented by the decoders of k8s.io/apimachinery/pkg/util/yaml.
+// Decoder decodes the next document of a stream. The decoders in k8s.io/apimachinery/pkg/util/yaml
+// implement it.
 type Decoder interface {
 	Decode(into any) error
 }
 
-// Documents yields each document of a stream as JSON. It skips documents that are empty or hold
-// only comments. If a document cannot be decoded, it yields the error and stops.
+// Documents returns an iterator that yields each document of the decoder's stream as JSON. It skips
+// documents that are empty or contain only comments. If a document cannot be decoded, the iterator
+// yields the error and stops.
 func Documents(decoder Decoder) iter.Seq2[json.RawMessage, error] {
 	return func(yield func(json.RawMessage, error) bool) {
 		for {
