@@ -23,9 +23,10 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
 )
 
-// apiServer is an in-memory API server behind an http.RoundTripper, so that it works in a synctest bubble. It serves
-// get, list, watch, create and update for any namespaced resource, in JSON. Only a test deletes, and an object that
-// leaves a selector causes no event. The tests with a real API server are in hack/e2e/manager.
+// apiServer is an in-memory API server behind an http.RoundTripper, so that it works in a synctest
+// bubble. It serves get, list, watch, create and update for any namespaced resource, in JSON.
+// Objects can be deleted only with the delete method. No event is sent when an object stops
+// matching a selector. The tests with a real API server are in hack/e2e/manager.
 type apiServer struct {
 	mu       sync.Mutex
 	objects  map[objectKey]*unstructured.Unstructured
@@ -69,7 +70,8 @@ func newAPIServer() *apiServer {
 	return &apiServer{objects: map[objectKey]*unstructured.Unstructured{}, watches: map[*watcher]bool{}}
 }
 
-// reject makes matching requests fail with status 403, until the next call. Matching watches that are open go silent for good.
+// reject makes matching requests fail with status 403, until it is called again. Matching watches
+// that are already open stay open, but never deliver another event.
 func (s *apiServer) reject(matches func(request) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,7 +161,7 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return respond(http.StatusOK, s.objects[parsed.objectKey])
 }
 
-// The remaining methods need the lock.
+// The caller must hold the lock when it calls the methods below.
 
 func (s *apiServer) selected(r request) []*unstructured.Unstructured {
 	objects := []*unstructured.Unstructured{}

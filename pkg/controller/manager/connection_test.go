@@ -25,7 +25,8 @@ func (c *recordedConn) Close() error {
 	return nil
 }
 
-// over returns a transport that tells the trace of each request that it uses the connection, as http.Transport does.
+// over returns a transport that reports the given connection to each request's httptrace, like
+// http.Transport.
 func over(connection net.Conn, next roundtrip.Func) roundtrip.Func {
 	return func(r *http.Request) (*http.Response, error) {
 		if trace := httptrace.ContextClientTrace(r.Context()); trace != nil && trace.GotConn != nil {

@@ -68,11 +68,12 @@ func TestRunFailsWhenTheLeaseIsLost(t *testing.T) {
 	})
 }
 
-// busyLeader is a leader with a task and a reconcile that wait for their contexts, and a key that is requeued all the time.
+// busyLeader is a leader with a task and a reconcile that both block until their contexts are
+// canceled. It also has a key that is requeued continuously.
 type busyLeader struct {
 	*replica
 	started  atomic.Int32 // reconciles of the requeued key
-	canceled atomic.Int32 // how many of the waiting task and reconcile were canceled
+	canceled atomic.Int32 // counts the cancellations of the blocked task and reconcile
 }
 
 func startBusyLeader(t *testing.T, server *apiServer, args ...string) *busyLeader {
@@ -228,7 +229,7 @@ func TestStandbyIsPassiveUntilTheLeaderReleasesTheLease(t *testing.T) {
 
 		leader.cancel()
 		checkError(t, "the leader's Run", leader.result(), "")
-		advance(maxAcquireInterval + time.Second) // and a moment to confirm the caches
+		advance(maxAcquireInterval + time.Second) // the extra second is for confirming the caches
 
 		standby.checkReconciled("new leader", "prod/web")
 		checkError(t, "the new leader's write", standby.write("third"), "")
@@ -246,7 +247,7 @@ func TestStandbyWaitsForTheLeaseOfACrashedLeaderToExpire(t *testing.T) {
 
 		advance(time.Until(expiry) - time.Millisecond)
 		r.checkReconciled("before the Lease expires")
-		advance(maxAcquireInterval + time.Second) // and a moment to confirm the caches
+		advance(maxAcquireInterval + time.Second) // the extra second is for confirming the caches
 		r.checkReconciled("after the Lease has expired", "prod/web")
 	})
 }

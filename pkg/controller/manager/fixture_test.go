@@ -28,11 +28,12 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Run handles signals. The first use of os/signal starts goroutines that never end, so it must not be in a bubble.
+	// Run handles signals. The first use of os/signal starts goroutines that never exit, so it must
+	// happen outside a synctest bubble.
 	_, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	stop()
-	// Keep only the handler that logs. The other one sleeps until 1 ms after the previous error, which on a fake
-	// clock can be years ahead.
+	// Keep only the error handler that logs. The other handler sleeps until 1 ms after the previous
+	// error, and with a fake clock that time can be years away.
 	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1]
 	os.Exit(m.Run())
 }
@@ -57,7 +58,7 @@ func parseOptions(t *testing.T, args ...string) *Options {
 	return o
 }
 
-// advance lets fake time pass, and waits for all that happens at the last instant.
+// advance advances the fake clock, and then waits until all other goroutines are blocked.
 func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
@@ -154,8 +155,8 @@ func (r *replica) result() error {
 	}
 }
 
-// checkReconciled compares the keys that the first controller has reconciled successfully at least once: a relist
-// enqueues them again. want is sorted.
+// checkReconciled checks which keys the first controller has reconciled successfully. It ignores
+// duplicates, because a relist enqueues the keys again. want must be sorted.
 func (r *replica) checkReconciled(when string, want ...string) {
 	r.t.Helper()
 	var got []string
@@ -198,7 +199,8 @@ func (r *replica) get(address, path string) *httptest.ResponseRecorder {
 	return response
 }
 
-// checkProbe checks that a probe fails because of the named check, or passes if that is empty.
+// checkProbe checks that a probe fails because of the named check. If the name is empty, the probe
+// must pass.
 func (r *replica) checkProbe(when, path, wantFailing string) {
 	r.t.Helper()
 	response := r.get(healthAddress, path)

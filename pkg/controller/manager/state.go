@@ -92,7 +92,8 @@ func (s *processState) abort() {
 	s.cancelAborted()
 }
 
-// joinFailures joins the errors that the fail method recorded, followed by err, into one error.
+// joinFailures returns one error that joins all errors recorded by the fail method, followed by
+// err.
 func (s *processState) joinFailures(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

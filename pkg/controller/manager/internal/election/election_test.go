@@ -55,7 +55,7 @@ func newElection(t *testing.T) (*Election, *memoryLock) {
 	return e, lock
 }
 
-// advance lets fake time pass, and waits for all that happens at the last instant.
+// advance advances the fake clock, and then waits until all other goroutines are blocked.
 func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()

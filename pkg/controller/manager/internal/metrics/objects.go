@@ -89,12 +89,12 @@ func CollectPaused(samples chan<- prometheus.Metric, controller string, primary 
 	}
 }
 
-// kindOf returns the kind of o. known is the kind of another object of the same resource, or "" if
-// the caller does not know the kind yet.
+// kindOf returns the kind of o. The known parameter is the kind of another object of the same
+// resource, or "" if the caller does not know the kind yet.
 //
-// If o could not be decoded, kindOf prefers known, because an object encoded as protobuf does not
-// include its kind. If o was decoded but its TypeMeta is empty, which is common for typed objects,
-// kindOf returns the name of the Go type.
+// If o could not be decoded, kindOf returns known if it is set, because an object encoded as
+// protobuf does not include its kind. If o was decoded but its TypeMeta is empty, kindOf returns
+// the name of the Go type. An empty TypeMeta is common for typed objects.
 func kindOf(o informer.Object, known string) string {
 	if undecodable, ok := o.(*informer.UndecodableError); ok {
 		return cmp.Or(known, undecodable.Kind)
