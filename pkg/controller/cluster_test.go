@@ -27,15 +27,16 @@ import (
 // requestTime is how long a write to a cluster takes.
 const requestTime = 5 * time.Millisecond
 
-// cluster has ConfigMaps in the namespace "n", and one watch of them, on a fake clock. It lets a test follow a loop for minutes.
-// hack/e2e/controller has loops on a real API server.
+// cluster simulates the ConfigMaps in the namespace "n" and one watch on them. It runs on a fake
+// clock, so that a test can follow a loop for minutes. hack/e2e/controller tests loops on a real
+// API server.
 type cluster struct {
 	mu       sync.Mutex
 	version  int
 	objects  map[string]*corev1.ConfigMap
 	cache    map[string]*corev1.ConfigMap // The objects as the watch has delivered them.
 	handlers []cache.ResourceEventHandler
-	lag      time.Duration // of the watch
+	lag      time.Duration // how late the watch delivers events
 	events   chan watchEvent
 }
 
@@ -66,7 +67,9 @@ func newCluster(t *testing.T) *cluster {
 }
 
 func sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 { // with -race, Go 1.26 can crash when two goroutines of a bubble receive at once from timers that are already due
+	// Do not start a timer that is already due. With -race, Go 1.26 can crash when two goroutines
+	// of a synctest bubble receive from such timers at the same time.
+	if d <= 0 {
 		return ctx.Err() == nil
 	}
 	select {
@@ -121,7 +124,8 @@ func (c *cluster) lookUp(objects map[string]*corev1.ConfigMap, name, field strin
 	return ""
 }
 
-// set is the write of a user. It creates the ConfigMap if necessary. Like the API server, it drops a write that changes nothing.
+// set simulates a user's write to a ConfigMap, and creates the ConfigMap if necessary. Like the API
+// server, it ignores a write that changes nothing.
 func (c *cluster) set(name, field string, value any) *corev1.ConfigMap {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -151,12 +155,12 @@ func (c *cluster) delete(name string) {
 	}
 }
 
-// write does what set does, as the request of a reconcile.
+// write is like set, but sends the change as a request of the reconcile.
 func (c *cluster) write(ctx context.Context, name, field string, value any) {
 	send(ctx, http.MethodPatch, name, fmt.Sprintf(`{"data": {%q: "%v"}}`, field, value), func() any { return c.set(name, field, value) })
 }
 
-// remove does what delete does, as the request of a reconcile.
+// remove is like delete, but sends the deletion as a request of the reconcile.
 func (c *cluster) remove(ctx context.Context, name string) {
 	send(ctx, http.MethodDelete, name, "", func() any {
 		c.delete(name)
@@ -183,7 +187,7 @@ func send(ctx context.Context, method, name, body string, serve func() any) {
 	}
 }
 
-// ensure is write, unless the value is there already.
+// ensure calls write, unless the ConfigMap already contains the value.
 func (c *cluster) ensure(ctx context.Context, name, field string, value any) {
 	if c.get(name, field) != fmt.Sprint(value) {
 		c.write(ctx, name, field, value)

@@ -9,33 +9,36 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-// A contender runs a queue with some workers until the test ends, and returns the function that adds a key.
+// contender is a queue implementation that the tests compare. It runs the queue with the given
+// number of workers until the test ends, and returns a function that adds a key.
 type contender func(t *testing.T, workers int, reconcile ReconcileFunc) addFunc
 
 type addFunc func(cache.ObjectName, Priority)
 
-// withRun is a Queue with its defaults.
+// withRun runs a Queue with the default options.
 func withRun(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
 	q := NewQueue("", Options{Workers: workers})
 	run(t, q, reconcile)
 	return q.AddWithPriority
 }
 
-// withOwnLoop is a Queue that is used only through client-go's interface, and is not told how many workers there are.
+// withOwnLoop runs a Queue only through client-go's interface. The Queue does not know the number
+// of workers.
 func withOwnLoop(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
 	q := NewQueue("", Options{})
 	runWorkers(t, q, workers, reconcile)
 	return q.AddWithPriority
 }
 
-// withClientGo is client-go's queue with its defaults.
+// withClientGo runs client-go's queue with its defaults.
 func withClientGo(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
 	q := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]())
 	runWorkers(t, q, workers, reconcile)
 	return func(key cache.ObjectName, _ Priority) { q.Add(key) }
 }
 
-// withFIFO is client-go's queue with our backoff, so that only the order differs.
+// withFIFO runs client-go's queue with this package's backoff, so that only the order of keys
+// differs.
 func withFIFO(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
 	q := workqueue.NewTypedRateLimitingQueue(NewCappedRateLimiter[cache.ObjectName](DefaultBaseDelay, DefaultMaxDelay))
 	runWorkers(t, q, workers, reconcile)
@@ -75,7 +78,7 @@ func runWorkers(t *testing.T, q workqueue.TypedRateLimitingInterface[cache.Objec
 	})
 }
 
-// await returns how much fake time it takes to receive from c so many times.
+// await receives from c the given number of times, and returns how much fake time that took.
 func await(t *testing.T, c <-chan struct{}, times int) time.Duration {
 	t.Helper()
 	start, timeout := time.Now(), time.After(100*time.Hour)

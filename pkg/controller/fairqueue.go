@@ -122,9 +122,9 @@ func (q *fairQueue) push(i *item, now time.Time) {
 	l.queued++
 }
 
-// catchUp adjusts the worker time that is charged to a priority when the priority receives a key
-// after having none queued. It raises the charge to match the other priorities, so that a priority
-// cannot save up time while it is idle (rule 4 of fairQueue).
+// catchUp is called when an empty priority level receives a key. It raises the worker time that is
+// charged to this priority to match the other priorities. Otherwise a priority could save up time
+// while it is idle, and later block the other priorities.
 func (q *fairQueue) catchUp(priority Priority) {
 	l, least := &q.levels[priority], q.leastCharged()
 	l.charged = max(l.charged, least)

@@ -84,7 +84,8 @@ func TestWorkerTimeIsDividedByShares(t *testing.T) {
 	}
 }
 
-// If a key were charged only when it returns, the hanging ones would look cheap, and soon hold all workers.
+// Keys must be charged while they run. Otherwise hanging keys would look cheap and would soon
+// occupy all workers.
 func TestHangingKeysLeaveWorkersToOthers(t *testing.T) {
 	tests := []struct {
 		name              string
@@ -127,7 +128,8 @@ func TestHangingKeysLeaveWorkersToOthers(t *testing.T) {
 	}
 }
 
-// The past counts only as far as somebody has waited: a priority can neither save its share, nor get into debt alone.
+// Past usage counts only while other keys were waiting. An idle priority does not save up its
+// share, and a priority that runs alone is not penalized later.
 func TestIdleTimeIsNeitherSavedNorOwed(t *testing.T) {
 	for _, busy := range []Priority{Low, High} {
 		t.Run(fmt.Sprint("after an hour in which only ", busy, " had keys"), func(t *testing.T) {
@@ -151,7 +153,8 @@ func TestIdleTimeIsNeitherSavedNorOwed(t *testing.T) {
 	}
 }
 
-// In each case some keys are taken and held, as by workers that hang. One more worker serves the keys that are queued later.
+// In each case, some keys are taken from the queue and never finished, as if their workers hung.
+// One additional worker processes the keys that are queued later.
 func TestWhoIsNextAfterKeysHaveHung(t *testing.T) {
 	type keys struct {
 		namespace string
@@ -160,9 +163,9 @@ func TestWhoIsNextAfterKeysHaveHung(t *testing.T) {
 	}
 	tests := []struct {
 		name           string
-		hanging        []keys         // for 10 minutes
-		waiting, later []keys         // during that time, and after it
-		want           map[string]int // the namespaces of the first 20 keys of one second
+		hanging        []keys         // the keys that hang for 10 minutes
+		waiting, later []keys         // the keys that are queued during and after those minutes
+		want           map[string]int // the next 20 keys, which take 1 s each, counted by namespace
 	}{
 		{
 			name:    "an edit does not pay for the new objects that have hung",
@@ -233,7 +236,8 @@ func TestWhoIsNextAfterKeysHaveHung(t *testing.T) {
 	}
 }
 
-// One key hangs, so its namespace uses one worker of eight, and another has had the other seven.
+// One namespace occupies one of eight workers with a hanging key, while another namespace uses the
+// other seven workers.
 func TestNewNamespaceGetsNoCreditForWhatOthersHaveLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var add addFunc
@@ -269,7 +273,8 @@ func TestNewNamespaceGetsNoCreditForWhatOthersHaveLeft(t *testing.T) {
 	})
 }
 
-// Workers that become free at the same moment must not all go to whoever has been charged least.
+// Workers that become free at the same moment must not all go to the priority with the lowest
+// charge.
 func TestKeysThatStartTogetherAreDividedByShares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(t, Options{})
@@ -278,7 +283,7 @@ func TestKeysThatStartTogetherAreDividedByShares(t *testing.T) {
 			q.AddWithPriority(key("low", strconv.Itoa(n)), Low)
 		}
 		first, _ := q.Get()
-		time.Sleep(time.Second) // puts High ahead
+		time.Sleep(time.Second) // High now has the higher charge
 		q.Done(first)
 
 		got := map[string]int{}
@@ -341,7 +346,7 @@ func TestAbandonedReconcileIsNoLongerCharged(t *testing.T) {
 func TestNewObjectPollsAheadOfPeriodicKeys(t *testing.T) {
 	tests := []struct {
 		name        string
-		added       Priority // of the periodic keys
+		added       Priority // the priority with which the periodic keys are added
 		period, age time.Duration
 	}{
 		{"during a restart", Low, 10 * time.Minute, time.Second},
@@ -454,7 +459,8 @@ func TestThroughputIsThatOfAFIFO(t *testing.T) {
 	}
 }
 
-// Ten keys of 30 s hold all workers and keep coming back, when 1,000 keys of 5 ms arrive in another namespace.
+// Ten keys that take 30 s each occupy all workers and are requeued repeatedly. Then 1,000 keys that
+// take 5 ms each arrive in another namespace.
 func TestSlowNeighborDelaysOthersByOneReconcile(t *testing.T) {
 	for _, priority := range []Priority{Low, Normal} {
 		t.Run(priority.String(), func(t *testing.T) {
@@ -488,7 +494,8 @@ func TestSlowNeighborDelaysOthersByOneReconcile(t *testing.T) {
 	}
 }
 
-// 100 keys of one second wait in Low. Meanwhile each reconcile of 16 others adds a key in a namespace that is new.
+// 100 keys that take one second each are queued with Low priority. Meanwhile, 16 other keys are
+// running, and each of their reconciles adds a key in a new namespace.
 func TestStreamOfNewNamespacesStarvesNothing(t *testing.T) {
 	for _, priority := range []Priority{Low, Normal, High} {
 		t.Run(priority.String(), func(t *testing.T) {
@@ -521,7 +528,7 @@ func TestStreamOfNewNamespacesStarvesNothing(t *testing.T) {
 	}
 }
 
-// The queue is never empty meanwhile.
+// The queue never becomes empty during this test, so it cannot rely on that to free memory.
 func TestNamespacesThatComeAndGoLeaveNoMemoryBehind(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates 210,000 namespaces")

@@ -27,7 +27,8 @@ func newQueue(t testing.TB, o Options) *Queue {
 	return q
 }
 
-// serve empties q with one worker that takes the same time for each key, and returns the names in the order of service.
+// serve empties q with one worker that takes the same time for each key. It returns the names in
+// the order in which they were processed.
 func serve(q *Queue, takes time.Duration) (names []string) {
 	for q.Len() > 0 {
 		k, _ := q.Get()
@@ -38,7 +39,7 @@ func serve(q *Queue, takes time.Duration) (names []string) {
 	return names
 }
 
-// drain is serve with keys that take no time.
+// drain is like serve, but the keys take no time.
 func drain(q *Queue) (names []string) { return serve(q, 0) }
 
 // getAll takes all queued keys, and does not call Done.
@@ -70,7 +71,7 @@ func returning(err error) ReconcileFunc {
 	return func(context.Context, cache.ObjectName) (Result, error) { return Result{}, err }
 }
 
-// advance lets fake time pass, and waits for all that happens at the last instant.
+// advance advances the fake clock, and then waits until all other goroutines are blocked.
 func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()

@@ -24,8 +24,8 @@ func enqueued(q *Queue) string {
 	return strings.Join(keys, ", ")
 }
 
-// sendUpdate passes an update of the object a/web to a handler. The status changes, the resourceVersion goes from 5 to 6,
-// and change makes any other difference.
+// sendUpdate passes an update of the object a/web to a handler. The update changes the status, and
+// raises the resourceVersion from 5 to 6. The change function can modify the object further.
 func sendUpdate(handler cache.ResourceEventHandler, change func(*metav1.ObjectMeta)) {
 	before := metav1.ObjectMeta{Namespace: "a", Name: "web", UID: "first", Generation: 1, ResourceVersion: "5"}
 	after := before
@@ -68,7 +68,7 @@ func TestEnqueueSelfIgnoresOnlyStatusUpdates(t *testing.T) {
 	}
 }
 
-// For some kinds the API server keeps the generation that an object was created with, whatever changes.
+// For some kinds, the API server never increments the generation, even if the spec changes.
 func TestEnqueueSelfDoesNotRelyOnTheGeneration(t *testing.T) {
 	type fields = map[string]any
 	untyped := func(content fields) metav1.Object { return &unstructured.Unstructured{Object: content} }

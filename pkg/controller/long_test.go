@@ -4,8 +4,8 @@ package controller
 
 import "testing"
 
-// Each test in this file runs a test of random input with all of its seeds. The test of the same
-// name without the suffix runs only a few seeds.
+// Each test in this file runs a randomized test with all of its seeds. The test with the same name
+// but without the suffix runs only a few seeds.
 
 func TestRandomWorkloadsAllSeeds(t *testing.T) { testRandomWorkloads(t, 300) }
 

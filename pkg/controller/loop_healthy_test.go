@@ -60,8 +60,8 @@ func (s stepper) run(t *testing.T, o Options) (took time.Duration, wasSuspected 
 	return took, wasSuspected
 }
 
-// No rule can tell these controllers from a loop, so the verdict must be cheap. The log of this test
-// is the table in docs/queue.md.
+// No rule can tell these controllers from a hot loop, so a false positive must do little harm. The
+// table in docs/queue.md comes from the log of this test.
 func TestCostOfAWrongVerdict(t *testing.T) {
 	for name, test := range map[string]struct {
 		stepper
@@ -100,7 +100,8 @@ func TestCostOfAWrongVerdict(t *testing.T) {
 	}
 }
 
-// A tool sets an annotation to ask for a refresh, and the controller removes it. That looks like a fight.
+// A tool sets an annotation to request a refresh, and the controller removes it. This looks like
+// two controllers that keep reverting each other's changes.
 func TestRequestThatLooksLikeAFightWaitsForOneDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -124,8 +125,8 @@ func TestRequestThatLooksLikeAFightWaitsForOneDelay(t *testing.T) {
 	})
 }
 
-// poll writes the time into a ConfigMap if the previous time is a period old, and asks to be
-// requeued for the next period. probe is called before each write.
+// poll writes the current time into a ConfigMap if the stored time is at least one period old, and
+// requests a requeue for the next period. probe is called before each write.
 func poll(ctx context.Context, c *cluster, name string, period time.Duration, probe func()) Result {
 	probedAt, _ := time.Parse(time.RFC3339Nano, c.get(name, "probedAt"))
 	if left := time.Until(probedAt.Add(period)); left > 0 {
@@ -136,8 +137,8 @@ func poll(ctx context.Context, c *cluster, name string, period time.Duration, pr
 	return Result{RequeueAfter: period}
 }
 
-// While a poller waits for a worker for longer than its period, the event of its previous write and
-// its requeue trigger the same reconcile, which writes again.
+// If a poller waits for a worker for longer than its period, its next reconcile has two triggers:
+// the event for its previous write, and its requeue. That reconcile writes again.
 func TestPollersWithABacklogAreNeverSuspected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -167,8 +168,9 @@ func TestPollersWithABacklogAreNeverSuspected(t *testing.T) {
 	})
 }
 
-// A metav1.Time has whole seconds, so writing it is a loop only while a reconcile takes more than a
-// second. The reconcile after a delay is always in a new second, which must not count as evidence.
+// A metav1.Time has a resolution of one second, so writing it causes a loop only while reconciles
+// take more than a second. The first reconcile after a delay always writes a new time, which must
+// not count as evidence of a loop.
 func TestDelayDoesNotKeepALoopAlive(t *testing.T) {
 	for _, lag := range []time.Duration{0, 100 * time.Millisecond, 300 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
@@ -197,8 +199,9 @@ func TestDelayDoesNotKeepALoopAlive(t *testing.T) {
 	}
 }
 
-// The response to a patch that changes nothing shows somebody else's latest edit. If edits come at a
-// steady rate, they can therefore look like a fight. docs/queue.md describes this and its remedy.
+// The response to a patch that changes nothing contains another client's latest edit. Edits at a
+// steady rate can therefore look like a hot loop. docs/queue.md describes this problem and its
+// remedy.
 func TestPatchWithoutEffectBesideSteadyEdits(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -245,7 +248,8 @@ func TestPatchWithoutEffectBesideSteadyEdits(t *testing.T) {
 	t.Logf("the key was suspected in %d of %d timings", suspected, timings)
 }
 
-// tenTimesASecond calls edit for a minute, with jitter, so that edits meet reconciles at every point.
+// tenTimesASecond calls edit repeatedly for a minute. It adds jitter, so that edits arrive in every
+// phase of a reconcile.
 func tenTimesASecond(edit func(n int)) {
 	for n := range 600 {
 		edit(n)

@@ -20,9 +20,9 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-// Random healthy controllers meet random edits, late watches and slow periods, once with loop
-// detection and once without. Both runs have to end in the same state, and a minute after the last
-// disturbance no key may be failing.
+// This test runs random healthy controllers with random edits, late watches and slow periods. It
+// runs them once with loop detection and once without. Both runs must end in the same state, and no
+// key must be failing a minute after the last disturbance.
 func TestHealthyControllersConvergeAsWithoutDetection(t *testing.T) {
 	testHealthyControllersConverge(t, fewSeeds())
 }
@@ -184,8 +184,9 @@ func disturb(c *cluster, names []string, slowdown *atomic.Int64, random *rand.Ra
 	slowdown.Store(0)
 }
 
-// Loops, fights, errors and requeues start and stop at random, among edits of every field. client-go's workqueue gets the same events.
-// Each key that it has handed out after an event must also be reconciled by ours, within one backoff.
+// Hot loops, conflicts with other controllers, errors and requeues start and stop at random, while
+// every field is edited. client-go's workqueue receives the same events as a reference. Whenever it
+// returns a key, the Queue must also reconcile that key within one backoff.
 func TestNoEventIsLost(t *testing.T) { testNoEventIsLost(t, fewSeeds()) }
 
 func testNoEventIsLost(t *testing.T, seeds uint64) {
@@ -207,7 +208,8 @@ func runRandomLoops(t *testing.T, seed uint64) {
 	)
 	random, c, names := rand.New(rand.NewPCG(seed, 0)), newCluster(t), manyChildren(4)
 	var mu sync.Mutex
-	behavior, unserved, loops := map[string]int{}, map[string]time.Time{}, 0 // unserved: the oldest event since the last reconcile
+	// unserved holds the time of each key's oldest event since its last reconcile.
+	behavior, unserved, loops := map[string]int{}, map[string]time.Time{}, 0
 	behaviorOf := func(name string) int {
 		mu.Lock()
 		defer mu.Unlock()
@@ -223,7 +225,8 @@ func runRandomLoops(t *testing.T, seed uint64) {
 			loops++
 		}
 	}})
-	// The reference hands out a key before ours gets the event, so a reconcile for that event begins afterwards.
+	// The reference queue returns the key before the Queue receives the event, so the reconcile for
+	// that event always starts later.
 	c.watch(q.Enqueue(func(o metav1.Object) []cache.ObjectName {
 		reference.Add(o.GetName())
 		name, _ := reference.Get()

@@ -29,7 +29,7 @@ func TestOrderOfKeysThatTakeEqualTime(t *testing.T) {
 		want := []string{
 			"high0", "low0",
 			"other-namespace", "high1", "high2", "high3", "low1",
-			"high4", "high5", "low5", // which has moved to High
+			"high4", "high5", "low5", // low5 was moved to High
 			"low2", "low3", "low4",
 		}
 		if diff := cmp.Diff(want, serve(q, time.Second)); diff != "" {
@@ -112,7 +112,7 @@ func TestRequeuesHaveNormalPriorityForAMinuteAfterAChange(t *testing.T) {
 	}
 }
 
-// The wait in Low must not appear in the metrics of High.
+// The time that a key waited with Low priority must not appear in the metrics for High.
 func TestQueueDurationCountsFromTheLastPriority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(t, Options{})
@@ -131,8 +131,8 @@ func TestQueueDurationCountsFromTheLastPriority(t *testing.T) {
 	})
 }
 
-// With one priority and one namespace, every call has the same effect as on client-go's queue. Otherwise only the order
-// may differ.
+// With one priority and one namespace, every call must have the same effect as on client-go's
+// queue. With several priorities or namespaces, only the order of the keys can differ.
 func TestRandomCallsHaveTheSameEffectAsInClientGo(t *testing.T) { testRandomCalls(t, 20) }
 
 func testRandomCalls(t *testing.T, seeds uint64) {

@@ -15,7 +15,8 @@ import (
 
 // The jitter cannot be seeded, so the bounds in this file hold for every value of it, unless a comment says otherwise.
 
-// This is the third fault in the README: how long does an object that has failed throughout an outage wait after it?
+// This test covers the third fault in the README. It measures how long an object that failed
+// throughout an outage waits after the outage ends.
 func TestBackoffAfterAnOutage(t *testing.T) {
 	const outage = 22 * time.Minute // just after client-go's backoff has reached its cap of 1000 seconds
 	type queue = workqueue.TypedRateLimitingInterface[cache.ObjectName]
@@ -96,7 +97,8 @@ func TestRunRetriesWithCappedBackoffUntilSuccess(t *testing.T) {
 		err  error
 	}{
 		{"transient error", errors.New("connection refused")},
-		// It may have hidden another error, such as that of a status update.
+		// AlreadyExists is retried, because it might hide another error, such as a failed status
+		// update.
 		{"AlreadyExists", apierrors.NewAlreadyExists(schema.GroupResource{}, "web")},
 	}
 	for _, test := range tests {
@@ -145,7 +147,8 @@ func TestJitterSpreadsTheRetriesOfKeysThatFailedTogether(t *testing.T) {
 		retriesBySecond[limiter.When(k).Truncate(time.Second)]++
 	}
 
-	// Each of 15 seconds gets 133 retries on average. The chance that one gets over 300 is less than 1 in 10^30.
+	// The retries are spread over 15 seconds, with 133 per second on average. The chance of more
+	// than 300 in any second is less than 1 in 10^30.
 	for second, got := range retriesBySecond {
 		if got > 300 {
 			t.Errorf("got %d of 2,000 retries in the second after %s, want at most 300", got, second)

@@ -15,7 +15,7 @@ import (
 	"k8s.io/klog/v2/textlogger"
 )
 
-// countResults returns how many reconciles of a key have had a result.
+// countResults returns how many reconciles of a key ended with the given result.
 func countResults(q *Queue, key cache.ObjectName, result ResultType) (count int) {
 	for _, o := range q.Recent() {
 		if o.Key == key && o.Result == result {
@@ -71,7 +71,8 @@ func TestNilPointerErrorCountsAsPanic(t *testing.T) {
 	}
 }
 
-// A key that has failed is never Idle or missing on its way from the worker to its backoff.
+// Between a failed reconcile and its backoff, a key must never appear as Idle or be missing from
+// the entries.
 func TestFailedKeyGoesFromProcessingToDelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // on a real clock, the backoff could end before the last check
 		var q *Queue

@@ -18,17 +18,18 @@ import (
 // The tests in this file run a restart and some edits on a fake clock, with our queue and with client-go's. The workloads
 // are seeded, but the jitter of retries and the order of goroutines are not, so the figures vary a little.
 
-// object says what the reconciles of a key do.
+// object describes how the reconciles of a key behave.
 type object struct {
 	key    cache.ObjectName
 	takes  time.Duration
-	period time.Duration // of RequeueAfter
+	period time.Duration // returned as RequeueAfter
 	err    error
 }
 
 func (o object) isHealthy() bool { return o.err == nil && o.takes <= time.Second }
 
-// edit is a key of 5 ms that is added with High priority, some time after the restart.
+// edit describes a key that is added with High priority some time after the restart. Its reconcile
+// takes 5 ms.
 type edit struct {
 	key cache.ObjectName
 	at  time.Duration
@@ -42,7 +43,7 @@ type workload struct {
 	edits   []edit
 }
 
-// add adds an object with a name of its own.
+// add adds an object with a unique name.
 func (w *workload) add(namespace string, o object) {
 	o.key = key(namespace, strconv.Itoa(len(w.objects)))
 	w.objects = append(w.objects, o)
@@ -57,7 +58,8 @@ func (w *workload) shuffle(random *rand.Rand) {
 	random.Shuffle(len(w.objects), func(i, j int) { w.objects[i], w.objects[j] = w.objects[j], w.objects[i] })
 }
 
-// run returns when each healthy object had been reconciled once, and the latencies of the edits in ascending order.
+// run runs the workload. It returns how long it took to reconcile every healthy object once, and
+// the latencies of the edits in ascending order.
 func (w *workload) run(t *testing.T, start contender) (restart time.Duration, edits []time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		objects, healthy := map[cache.ObjectName]object{}, 0
@@ -109,7 +111,8 @@ func (w *workload) run(t *testing.T, start contender) (restart time.Duration, ed
 
 func percentile[T float64 | time.Duration](sorted []T, p int) T { return sorted[(len(sorted)-1)*p/100] }
 
-// 1,000 healthy keys of 5 ms are in the namespace "a". There are more slow keys than workers, or else no queue would stall.
+// The namespace "a" contains 1,000 healthy keys that take 5 ms each. There are more slow keys than
+// workers, because otherwise no queue would stall.
 func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -160,8 +163,9 @@ func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
 	}
 }
 
-// randomWorkload has 100 to 1,000 keys that succeed within a second. One to four more groups of up to 200 keys take 1 ms
-// to 60 s, and fail, are periodic or succeed. Each group is spread over some of up to 50 namespaces.
+// randomWorkload returns a workload with 100 to 1,000 keys that succeed within a second. It adds
+// one to four groups of up to 200 keys that take between 1 ms and 60 s. The keys of a group fail,
+// are requeued periodically, or succeed. Each group is spread over some of up to 50 namespaces.
 func randomWorkload(seed uint64) workload {
 	random := rand.New(rand.NewPCG(seed, 0))
 	logUniform := func(low, high float64) float64 { return low * math.Pow(high/low, random.Float64()) }
@@ -189,8 +193,9 @@ func randomWorkload(seed uint64) workload {
 	return w
 }
 
-// Fairness has a price: healthy keys in one of n busy namespaces get 1/n of the time, where a FIFO serves them by their
-// number. So single workloads are slower than with client-go, and the bounds are on the distribution.
+// Fairness has a cost. Healthy keys in one of n busy namespaces get 1/n of the time, whereas a FIFO
+// queue gives them time in proportion to their number. Some workloads are therefore slower than
+// with client-go, so this test checks the distribution over many workloads.
 func TestRandomWorkloads(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
