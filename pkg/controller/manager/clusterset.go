@@ -89,7 +89,7 @@ func (s *clusterSet) unregister(c *cluster) {
 	s.waitForControllers(c.name)
 	// shutDown can only fail if an informer was started, so the logger is already set.
 	if c.shutdownErr = shutDown(c.factory); c.shutdownErr != nil {
-		s.state.logger.Error(c.shutdownErr, "Removing a cluster without waiting for its informers", "cluster", c.name)
+		s.state.logger.Error(c.shutdownErr, "Informers did not stop in time, removing the cluster anyway", "cluster", c.name)
 	}
 	c.dialer.CloseAll()
 	s.registry.remove(c.registration)
@@ -122,7 +122,7 @@ func (s *clusterSet) activate(confirm bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if confirm {
-		s.state.logger.Info("Confirming the caches before they are used")
+		s.state.logger.Info("Confirming that the caches are up to date before using them")
 	}
 	for _, factory := range s.factories() {
 		if confirm {
@@ -156,7 +156,8 @@ func (s *clusterSet) logUnusableCaches(ctx context.Context) error {
 	return wait.PollUntilContextCancel(ctx, 30*time.Second, false, func(context.Context) (bool, error) {
 		for _, i := range s.ownFactory.Monitor().Informers() {
 			if err := informer.SyncError(metav1.NamespaceAll, i); err != nil {
-				logger.Error(err, "Objects wait for a cache", "resource", i.String(), "namespace", i.Namespace(), "cluster", i.Cluster())
+				logger.Error(err, "Reconciles must wait for a cache that is not ready",
+					"resource", i.String(), "namespace", i.Namespace(), "cluster", i.Cluster())
 			}
 		}
 		return false, nil

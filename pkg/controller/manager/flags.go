@@ -22,59 +22,62 @@ func NewOptions(name string, flags *flag.FlagSet) *Options {
 
 func (o *Options) bindClusterFlags(flags *flag.FlagSet) {
 	flags.StringVar(&o.Kubeconfig, "kubeconfig", "",
-		"path of a kubeconfig (default: $KUBECONFIG, ~/.kube/config or the pod's service account)")
-	flags.Float64Var(&o.QPS, "kube-api-qps", 0, "client-side limit of requests per second (default: none)")
+		"path to a kubeconfig file (default: $KUBECONFIG, ~/.kube/config or the pod's service account)")
+	flags.Float64Var(&o.QPS, "kube-api-qps", 0, "maximum requests per second to the API server (default: no limit)")
 	flags.Func("namespaces", "comma-separated namespaces to watch (default: all)", func(list string) error {
 		o.Namespaces = strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 		return nil
 	})
 	flags.StringVar(&o.Shard, "shard", "",
-		"reconcile objects with this shard label, or all with * (default: those without a shard label)")
+		"reconcile only objects whose shard label has this value; * selects all objects (default: objects without a shard label)")
 	flags.DurationVar(&o.WatchIdleTimeout, "watch-idle-timeout", 0,
-		"how soon a silent watch is replaced; trades speed for requests, because each watch is reopened this often "+
+		"how long a watch can deliver nothing before it is replaced; "+
+			"a lower value causes more requests, because every watch is reopened this often "+
 			"(default: 30s, growing to 90s with the number of informers)")
 }
 
 func (o *Options) bindLeaseFlags(flags *flag.FlagSet) {
-	flags.BoolFunc("leader-elect", "reconcile only while holding a Lease (default true)", func(value string) error {
+	flags.BoolFunc("leader-elect", "reconcile only while this process is the elected leader (default true)", func(value string) error {
 		enabled, err := strconv.ParseBool(value)
 		o.DisableLeaderElection = !enabled
 		return err
 	})
 	flags.StringVar(&o.LeaderElectionNamespace, "leader-election-namespace", "",
-		"namespace of the Leases (default: that of the pod or the kubeconfig)")
+		"namespace of the Leases (default: the namespace of the pod or of the kubeconfig context)")
 	flags.DurationVar(&o.LeaseDuration, "leader-elect-lease-duration", o.LeaseDuration,
-		"how long a standby waits for a leader that has crashed; with 90s, a leader outlasts an API server outage of 60s")
+		"how long other replicas wait before they take over from a crashed leader; "+
+			"with 90s, the leader survives an API server outage of 60s")
 	flags.Func("watch-canary-interval",
-		"how often the leader writes a Lease that a watch has to deliver, as a `duration` (default 1m; 0: never)",
+		"how often the leader writes the canary Lease to test that watches deliver events, "+
+			"as a `duration`; 0 disables the canary (default 1m)",
 		func(value string) (err error) {
 			o.CanaryInterval, err = time.ParseDuration(value)
 			o.DisableCanary = o.CanaryInterval <= 0
 			return err
 		})
 	flags.DurationVar(&o.CanaryUnhealthyAfter, "watch-canary-unhealthy-after", o.CanaryUnhealthyAfter,
-		"how long the canary's writes may go unobserved before /healthz fails")
+		"how long the watch can miss the writes to the canary Lease before /healthz fails")
 }
 
 func (o *Options) bindQueueFlags(flags *flag.FlagSet) {
-	flags.IntVar(&o.Workers, "workers", o.Workers, "concurrent reconciles for each controller")
-	flags.DurationVar(&o.ReconcileTimeout, "reconcile-timeout", o.ReconcileTimeout, "deadline of one reconcile")
+	flags.IntVar(&o.Workers, "workers", o.Workers, "number of concurrent reconciles per controller")
+	flags.DurationVar(&o.ReconcileTimeout, "reconcile-timeout", o.ReconcileTimeout, "how long a reconcile can run before it is canceled")
 	flags.DurationVar(&o.RetryBaseDelay, "retry-base-delay", o.RetryBaseDelay,
-		"backoff after the first error, which doubles with each further one")
-	flags.DurationVar(&o.RetryMaxDelay, "retry-max-delay", o.RetryMaxDelay, "cap of the backoff after errors")
+		"delay before the first retry of a failed reconcile, which doubles after each further failure")
+	flags.DurationVar(&o.RetryMaxDelay, "retry-max-delay", o.RetryMaxDelay, "maximum backoff between retries of a failed reconcile")
 	flags.IntVar(&o.HighShare, "queue-share-high", o.HighShare,
-		"share of the workers' time for objects that were created, edited or deleted")
+		"relative share of the workers' time for objects that were created, edited or marked for deletion")
 	flags.IntVar(&o.NormalShare, "queue-share-normal", o.NormalShare,
-		"share of the workers' time for objects whose children or dependencies have changed")
+		"relative share of the workers' time for objects whose children or dependencies have changed")
 	flags.IntVar(&o.LowShare, "queue-share-low", o.LowShare,
-		"share of the workers' time for the initial list, retries and periodic requeues")
+		"relative share of the workers' time for the initial list, retries and periodic requeues")
 }
 
 func (o *Options) bindProcessFlags(flags *flag.FlagSet) {
 	flags.DurationVar(&o.ShutdownTimeout, "shutdown-timeout", o.ShutdownTimeout,
-		"how long shutdown waits for reconciles, which are canceled shortly before the end")
-	flags.StringVar(&o.HealthAddress, "health-probe-bind-address", ":8081", "address of /healthz and /readyz (empty: off)")
-	flags.StringVar(&o.MetricsAddress, "metrics-bind-address", ":8080", "address of /metrics (empty: off)")
+		"how long the shutdown waits for running reconciles; they are canceled shortly before this timeout expires")
+	flags.StringVar(&o.HealthAddress, "health-probe-bind-address", ":8081", "address for /healthz and /readyz; empty to disable")
+	flags.StringVar(&o.MetricsAddress, "metrics-bind-address", ":8080", "address for /metrics; empty to disable")
 	flags.StringVar(&o.DebugAddress, "debug-bind-address", "127.0.0.1:8082",
-		"address of the live page and /debug/, without authentication (empty: off)")
+		"address for the debug web page and /debug/, which have no authentication; empty to disable")
 }

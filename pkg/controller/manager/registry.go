@@ -52,7 +52,7 @@ func (r *registry[T]) add(shutdown context.Context, reg *registration, value T) 
 			return nil
 		}
 		if !holder.isStopping() {
-			return errors.New("that name is in use: choose another, or cancel the context of the one that has it")
+			return errors.New("name is already in use: choose a different name, or first cancel the context that was passed with this name")
 		}
 		select {
 		case <-holder.stopped:

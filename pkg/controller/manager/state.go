@@ -55,7 +55,7 @@ func newProcessState() *processState {
 // was already called.
 func (s *processState) beginRun(logger klog.Logger) error {
 	if s.hasRun.Swap(true) {
-		return errors.New("a manager runs only once: create another")
+		return errors.New("a manager can be run only once: create a new manager")
 	}
 	s.logger = logger
 	return nil

@@ -49,7 +49,7 @@ func NewController(name string) *Controller {
 		}, []string{"priority"}),
 		convergence: factory.NewHistogramVec(prometheus.HistogramOpts{
 			Name:        "steadwatch_convergence_seconds",
-			Help:        "How long it took from a new or changed spec until the object was Ready.",
+			Help:        "How long objects took to become Ready after they were created or their spec changed.",
 			ConstLabels: labels,
 			Buckets:     []float64{.25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800, 3600},
 		}, nil),

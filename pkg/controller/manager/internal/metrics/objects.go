@@ -38,7 +38,7 @@ func CollectNotReady(samples chan<- prometheus.Metric, controller string, primar
 	for namespace := range reasons {
 		for reason, count := range countValues(reasons[namespace], maxReasons) {
 			labels := prometheus.Labels{"controller": controller, "kind": kind, "object_namespace": namespace, "reason": reason}
-			samples <- gauge("steadwatch_objects_not_ready", "Objects that are not Ready. Only the leader reports them.",
+			samples <- gauge("steadwatch_objects_not_ready", "Number of objects that are not Ready. Only the leader reports it.",
 				labels, float64(count))
 		}
 	}
@@ -84,7 +84,7 @@ func CollectPaused(samples chan<- prometheus.Metric, controller string, primary 
 	}
 	for namespace, count := range countValues(namespaces, maxNamespaces) {
 		labels := prometheus.Labels{"controller": controller, "kind": kind, "object_namespace": namespace}
-		samples <- gauge("steadwatch_objects_paused", "Objects whose reconciles are paused. Only the leader reports them.",
+		samples <- gauge("steadwatch_objects_paused", "Number of paused objects. Only the leader reports it.",
 			labels, float64(count))
 	}
 }
@@ -127,7 +127,7 @@ func CollectShardObjects(samples chan<- prometheus.Metric, controller string, la
 	}
 	for shard, count := range countValues(shards, maxShards) {
 		labels := prometheus.Labels{"controller": controller, "object_shard": shard}
-		samples <- gauge("steadwatch_shard_objects", "Objects that are labeled for a shard, whether or not it runs.",
+		samples <- gauge("steadwatch_shard_objects", "Number of objects that are labeled for a shard, even if the shard is not running.",
 			labels, float64(count))
 	}
 }

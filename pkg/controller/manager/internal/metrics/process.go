@@ -19,7 +19,8 @@ type Process struct {
 // CollectProcess sends the process-wide metrics to samples. They report the version, whether the
 // process is the leader, and when a watch last delivered a write to the canary Lease.
 func CollectProcess(samples chan<- prometheus.Metric, p Process) {
-	samples <- gauge("steadwatch_build_info", "Always 1.", prometheus.Labels{"version": p.Version, "go_version": runtime.Version()}, 1)
+	samples <- gauge("steadwatch_build_info", "Reports the version of this binary in its labels. The value is always 1.",
+		prometheus.Labels{"version": p.Version, "go_version": runtime.Version()}, 1)
 
 	var isLeader float64
 	if p.IsLeader {
@@ -31,6 +32,6 @@ func CollectProcess(samples chan<- prometheus.Metric, p Process) {
 		// Report 0 for the zero time, whose Unix time is negative.
 		lastObserved := max(p.Canary.LastObserved().Unix(), 0)
 		samples <- gauge("steadwatch_canary_last_observed_timestamp_seconds",
-			"Time of the latest canary write that a watch has delivered; 0 if there is none.", nil, float64(lastObserved))
+			"Unix time of the latest write to the canary Lease that a watch delivered, or 0 if there is none.", nil, float64(lastObserved))
 	}
 }

@@ -24,8 +24,9 @@ func collectFailing(samples chan<- prometheus.Metric, queue *controller.Queue) {
 		}
 	}
 	labels := prometheus.Labels{"controller": queue.Name}
-	samples <- gauge("steadwatch_failing_objects", "Objects whose latest reconcile has failed.", labels, float64(failing))
-	samples <- gauge("steadwatch_failing_longest_seconds", "How long the oldest of them has been failing.", labels, longest.Seconds())
+	samples <- gauge("steadwatch_failing_objects", "Number of objects whose latest reconcile failed.", labels, float64(failing))
+	samples <- gauge("steadwatch_failing_longest_seconds", "The longest time for which any object has been failing to reconcile.",
+		labels, longest.Seconds())
 }
 
 // collectWorkerSeconds sends the total time that workers have spent on reconciles, for each
@@ -35,6 +36,6 @@ func collectWorkerSeconds(samples chan<- prometheus.Metric, queue *controller.Qu
 	for priority := range queue.Options.Shares {
 		labels := prometheus.Labels{"controller": queue.Name, "priority": priority.String()}
 		seconds := queue.WorkerSeconds(priority)
-		samples <- counter("steadwatch_worker_seconds_total", "How long keys have held workers, by priority.", labels, seconds)
+		samples <- counter("steadwatch_worker_seconds_total", "Total time that workers spent on reconciles, by priority.", labels, seconds)
 	}
 }

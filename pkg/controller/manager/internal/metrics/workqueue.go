@@ -11,11 +11,11 @@ import (
 type workqueueProvider struct{ factory promauto.Factory }
 
 func (p workqueueProvider) NewDepthMetric(queue string) workqueue.GaugeMetric {
-	return p.gauge(queue, "workqueue_depth", "Keys that wait for a worker.")
+	return p.gauge(queue, "workqueue_depth", "Number of keys that are waiting for a worker.")
 }
 
 func (p workqueueProvider) NewAddsMetric(queue string) workqueue.CounterMetric {
-	return p.counter(queue, "workqueue_adds_total", "Keys added.")
+	return p.counter(queue, "workqueue_adds_total", "Number of keys that were added to the queue.")
 }
 
 func (p workqueueProvider) NewLatencyMetric(queue string) workqueue.HistogramMetric {
@@ -23,19 +23,19 @@ func (p workqueueProvider) NewLatencyMetric(queue string) workqueue.HistogramMet
 }
 
 func (p workqueueProvider) NewWorkDurationMetric(queue string) workqueue.HistogramMetric {
-	return p.histogram(queue, "workqueue_work_duration_seconds", "How long workers took for a key.")
+	return p.histogram(queue, "workqueue_work_duration_seconds", "How long it took to process a key.")
 }
 
 func (p workqueueProvider) NewUnfinishedWorkSecondsMetric(queue string) workqueue.SettableGaugeMetric {
-	return p.gauge(queue, "workqueue_unfinished_work_seconds", "Age of all running reconciles together.")
+	return p.gauge(queue, "workqueue_unfinished_work_seconds", "Total time that the running reconciles have taken so far.")
 }
 
 func (p workqueueProvider) NewLongestRunningProcessorSecondsMetric(queue string) workqueue.SettableGaugeMetric {
-	return p.gauge(queue, "workqueue_longest_running_processor_seconds", "Age of the oldest running reconcile.")
+	return p.gauge(queue, "workqueue_longest_running_processor_seconds", "How long the oldest running reconcile has been running.")
 }
 
 func (p workqueueProvider) NewRetriesMetric(queue string) workqueue.CounterMetric {
-	return p.counter(queue, "workqueue_retries_total", "Keys requeued with a delay.")
+	return p.counter(queue, "workqueue_retries_total", "Number of keys that were requeued with a delay.")
 }
 
 func (p workqueueProvider) gauge(queue, name, help string) prometheus.Gauge {
