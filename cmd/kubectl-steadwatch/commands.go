@@ -15,10 +15,10 @@ import (
 func (p *plugin) explain(ctx context.Context, args []string) (exitCode int, errs error) {
 	objects, err := p.kubectl.get(ctx, p.namespace, p.allNamespaces, args...)
 	if err != nil {
-		return exitCannotTell, err
+		return exitUnknown, err
 	}
 	if len(objects) == 0 {
-		return exitCannotTell, errors.New("no objects found: check the namespace (-n, -A)")
+		return exitUnknown, errors.New("no objects found: check the namespace (-n, -A)")
 	}
 	// Without a leader each object fails below. Its status is then all that can be said.
 	leases, leasesErr := findLeases(ctx, p.kubectl, p.lease)
@@ -78,7 +78,7 @@ func exitCodeOf(explanation string) int {
 	case "converged":
 		return exitOK
 	case "unknown":
-		return exitCannotTell
+		return exitUnknown
 	}
 	return exitNotConverged
 }

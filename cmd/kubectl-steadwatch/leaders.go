@@ -18,20 +18,20 @@ const maxResponseSize = 16 << 20
 // controlCharacters matches all but newline.
 var controlCharacters = regexp.MustCompile(`[^\P{Cc}\n]`)
 
-// leaders reaches the debug endpoints of the pods that hold Leases, with one "kubectl port-forward" for each.
-type leaders struct {
+// leaderClient reaches the debug endpoints of the pods that hold Leases, with one "kubectl port-forward" for each.
+type leaderClient struct {
 	kubectl    *kubectl
 	format     string            // of the responses
 	addresses  map[string]string // local ones, by Lease
 	forwarding sync.WaitGroup    // the port-forward processes
 }
 
-func newLeaders(k *kubectl, format string) *leaders {
-	return &leaders{kubectl: k, format: format, addresses: map[string]string{}}
+func newLeaderClient(k *kubectl, format string) *leaderClient {
+	return &leaderClient{kubectl: k, format: format, addresses: map[string]string{}}
 }
 
 // query returns the response of a leader's debug endpoint, safe for a terminal. The request carries no credentials.
-func (l *leaders) query(ctx context.Context, lease object, endpoint string, query url.Values) (string, error) {
+func (l *leaderClient) query(ctx context.Context, lease object, endpoint string, query url.Values) (string, error) {
 	address, err := l.forward(ctx, lease)
 	if err != nil {
 		return "", err
@@ -53,11 +53,11 @@ func (l *leaders) query(ctx context.Context, lease object, endpoint string, quer
 }
 
 // forward returns a local address for the debug port of a Lease's holder, valid until ctx is canceled.
-func (l *leaders) forward(ctx context.Context, lease object) (address string, err error) {
+func (l *leaderClient) forward(ctx context.Context, lease object) (address string, err error) {
 	if address, found := l.addresses[lease.String()]; found {
 		return address, nil
 	}
-	pod, port := lease.holder(), lease.Metadata.Labels[debugPortLabel]
+	pod, port := lease.holderPod(), lease.Metadata.Labels[debugPortLabel]
 	command := l.kubectl.command(ctx, "port-forward", "pod/"+pod, "-n", lease.Metadata.Namespace, ":"+port)
 	command.Stderr = os.Stderr
 	stdout, err := command.StdoutPipe()
@@ -80,4 +80,4 @@ func (l *leaders) forward(ctx context.Context, lease object) (address string, er
 }
 
 // wait returns when all port forwarding has ended.
-func (l *leaders) wait() { l.forwarding.Wait() }
+func (l *leaderClient) wait() { l.forwarding.Wait() }

@@ -17,7 +17,7 @@ func queryLeader(t *testing.T, body string) (string, error) {
 	pod := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
 	defer pod.Close()
 	var lease object
-	l := newLeaders(newKubectl(nil), "text")
+	l := newLeaderClient(newKubectl(nil), "text")
 	l.addresses[lease.String()] = pod.Listener.Addr().String()
 	return l.query(t.Context(), lease, "queue", nil)
 }

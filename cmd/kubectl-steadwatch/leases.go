@@ -17,8 +17,8 @@ const (
 	shardLabel     = "steadwatch.tejo.dev/shard"
 )
 
-// holder returns the name of the pod that holds a Lease, or "".
-func (o object) holder() string {
+// holderPod returns the name of the pod that holds a Lease, or "".
+func (o object) holderPod() string {
 	pod, _, _ := strings.Cut(o.Spec.HolderIdentity, "_")
 	return pod
 }
@@ -38,7 +38,7 @@ func findLeases(ctx context.Context, k *kubectl, filter string) ([]object, error
 		return nil, err
 	}
 	leases = slices.DeleteFunc(leases, func(lease object) bool {
-		return name != "" && name != lease.Metadata.Name || !hasHolder(ctx, k, lease)
+		return name != "" && name != lease.Metadata.Name || !hasHolderPod(ctx, k, lease)
 	})
 	if len(leases) == 0 {
 		return nil, errors.New("no leader found: check that the controller is running, and --lease")
@@ -46,13 +46,13 @@ func findLeases(ctx context.Context, k *kubectl, filter string) ([]object, error
 	return leases, nil
 }
 
-// hasHolder is false if a Lease was released, or if its holder's pod is gone, as after a shard was removed. It does not look at
+// hasHolderPod is false if a Lease was released, or if its holder's pod is gone, as after a shard was removed. It does not look at
 // the expiry, because this machine's clock may be wrong.
-func hasHolder(ctx context.Context, k *kubectl, lease object) bool {
-	if lease.holder() == "" {
+func hasHolderPod(ctx context.Context, k *kubectl, lease object) bool {
+	if lease.holderPod() == "" {
 		return false
 	}
-	_, err := k.get(ctx, lease.Metadata.Namespace, false, "pod/"+lease.holder())
+	_, err := k.get(ctx, lease.Metadata.Namespace, false, "pod/"+lease.holderPod())
 	return err == nil || !strings.Contains(err.Error(), "(NotFound)") // port forwarding reports any other error
 }
 

@@ -24,7 +24,7 @@ var usage string
 const (
 	exitOK           = 0
 	exitNotConverged = 1
-	exitCannotTell   = 2 // also for any error
+	exitUnknown      = 2 // also for any error
 )
 
 // options are what the command line says.
@@ -46,7 +46,7 @@ func main() {
 	p.leaders.wait()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
-		exitCode = exitCannotTell
+		exitCode = exitUnknown
 	}
 	os.Exit(exitCode)
 }
@@ -76,18 +76,18 @@ func parseFlags() options {
 type plugin struct {
 	options
 	kubectl *kubectl
-	leaders *leaders
+	leaders *leaderClient
 }
 
 func newPlugin(o options) *plugin {
 	k := newKubectl(o.kubectlFlags)
-	return &plugin{options: o, kubectl: k, leaders: newLeaders(k, o.format)}
+	return &plugin{options: o, kubectl: k, leaders: newLeaderClient(k, o.format)}
 }
 
 func (p *plugin) run(ctx context.Context) (exitCode int, err error) {
 	switch {
 	case p.format != "text" && p.format != "json":
-		return exitCannotTell, fmt.Errorf("--output=%s: want text or json", p.format)
+		return exitUnknown, fmt.Errorf("--output=%s: want text or json", p.format)
 	case len(p.args) > 1 && p.args[0] == "explain":
 		return p.explain(ctx, p.args[1:])
 	case len(p.args) == 1 && p.args[0] == "queue":
@@ -95,5 +95,5 @@ func (p *plugin) run(ctx context.Context) (exitCode int, err error) {
 	case len(p.args) == 1 && p.args[0] == "open":
 		return exitOK, p.open(ctx)
 	}
-	return exitCannotTell, errors.New("want explain TYPE[/NAME], queue or open: see --help")
+	return exitUnknown, errors.New("want explain TYPE[/NAME], queue or open: see --help")
 }
