@@ -155,7 +155,7 @@ func rollOutAnew(f *e2e.Fixture, apps ...string) {
 // recordPage makes a copy of the page that plays what the server has responded.
 func recordPage(f *e2e.Fixture, debug, file string) {
 	f.Helper()
-	var tape struct {
+	var recording struct {
 		Pipeline []map[string]json.RawMessage `json:"pipeline"` // each with what has changed since the last one
 		Explain  map[string]json.RawMessage   `json:"explain"`
 	}
@@ -172,19 +172,19 @@ func recordPage(f *e2e.Fixture, debug, file string) {
 			}
 			seen[name] = value
 		}
-		tape.Pipeline = append(tape.Pipeline, response)
+		recording.Pipeline = append(recording.Pipeline, response)
 		time.Sleep(time.Second) // the recording is played at one response per second
 	}
 	var objects []diagnosis
 	f.Must(json.Unmarshal(seen["Objects"], &objects))
-	tape.Explain = map[string]json.RawMessage{}
+	recording.Explain = map[string]json.RawMessage{}
 	for _, o := range objects {
-		tape.Explain[o.Key] = json.RawMessage(e2e.HTTPGet(debug + "explain?format=json&kind=webapp&key=" + o.Key))
+		recording.Explain[o.Key] = json.RawMessage(e2e.HTTPGet(debug + "explain?format=json&kind=webapp&key=" + o.Key))
 	}
-	data, err := json.Marshal(tape)
+	data, err := json.Marshal(recording)
 	f.Must(err)
 	page, err := os.ReadFile("../../../pkg/controller/explain/page.html")
 	f.Must(err)
-	text := strings.Replace(string(page), "const tape = null", "const tape = "+string(data), 1)
+	text := strings.Replace(string(page), "const recording = null", "const recording = "+string(data), 1)
 	f.Must(os.WriteFile(file, []byte(text), 0o600))
 }

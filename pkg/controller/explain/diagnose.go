@@ -60,8 +60,8 @@ func (d diagnosis) sanitized() diagnosis {
 	return d
 }
 
-// worst sorts diagnoses by the severity of their verdict and then by age, and returns at most the first n.
-func worst(all []diagnosis, n int) []diagnosis {
+// mostSevere sorts diagnoses by the severity of their verdict and then by age, and returns at most the first n.
+func mostSevere(all []diagnosis, n int) []diagnosis {
 	order := []verdict{broken, blocked, paused, unknown, retrying, progressing, converged}
 	slices.SortFunc(all, func(a, b diagnosis) int {
 		worse := slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict)
@@ -130,13 +130,13 @@ func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object, live diag
 // requestURL matches the prefix of net/http's errors, which is long and differs for each request.
 var requestURL = regexp.MustCompile(`^Get "\S+": `)
 
-func (w watch) describeError(namespace string) string {
+func (w watchStatus) describeError(namespace string) string {
 	return "the cache of " + w.Resource + w.location(namespace) + " is stale: " + requestURL.ReplaceAllString(w.Error, "")
 }
 
 // advice is for a stale cache. If the process's own API server hangs, the leader loses its Lease. If that of another cluster does,
 // the only sign is an error about its watches, so the advice has to name that possibility.
-func (w watch) advice() string {
+func (w watchStatus) advice() string {
 	if w.Cluster == "" {
 		return "Fix the connection or the permission. The controller then continues by itself."
 	}
@@ -164,12 +164,12 @@ func (s *snapshot) diagnoseWatches(key cache.ObjectName) diagnosis {
 	return diagnosis{}
 }
 
-func (s *snapshot) isOfPrimaryResource(w watch) bool {
+func (s *snapshot) isOfPrimaryResource(w watchStatus) bool {
 	return w.Resource == s.resource && w.Cluster == s.cluster
 }
 
 func (s *snapshot) watchesNamespace(namespace string) bool {
-	return slices.ContainsFunc(s.watches, func(w watch) bool {
+	return slices.ContainsFunc(s.watches, func(w watchStatus) bool {
 		return s.isOfPrimaryResource(w) && (w.Namespace == "" || w.Namespace == namespace)
 	})
 }

@@ -38,7 +38,7 @@ func diagnoseWebApp(app *v1alpha1.WebApp, entry controller.Entry) diagnosis {
 	key := cache.MetaObjectToName(app)
 	s := &snapshot{
 		resource: "webapps",
-		watches:  []watch{{Status: informer.Status{Resource: "webapps", Namespace: app.Namespace}, affects: allNamespaces}},
+		watches:  []watchStatus{{Status: informer.Status{Resource: "webapps", Namespace: app.Namespace}, affects: allNamespaces}},
 		entries:  map[cache.ObjectName]controller.Entry{key: entry},
 	}
 	return s.diagnose(key, app, diagnosis{}).sanitized()
@@ -291,7 +291,7 @@ func TestDiagnoseCaches(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := &snapshot{resource: "webapps"}
 			for _, status := range test.watches {
-				s.watches = append(s.watches, watch{Status: status, affects: allNamespaces})
+				s.watches = append(s.watches, watchStatus{Status: status, affects: allNamespaces})
 			}
 			checkDiagnosis(t, s.diagnose(key, webApp("web", ready), diagnosis{}), test.want)
 		})

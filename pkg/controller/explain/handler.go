@@ -30,7 +30,7 @@ type Handler struct {
 	process process
 
 	mu    sync.Mutex
-	views views
+	views controllerViews
 }
 
 // NewHandler returns a Handler that serves a page at /, and below /debug/, as text or with format=json:
@@ -58,7 +58,7 @@ func NewHandler(config *rest.Config, leader *leaderelection.LeaderElector, monit
 	mux.HandleFunc("GET /debug/pipeline", h.servePipeline)
 	mux.HandleFunc("POST /debug/run", h.serveRun)
 	mux.Handle("/debug/", http.DefaultServeMux)
-	h.mux = guard(mux)
+	h.mux = rejectCrossSite(mux)
 	return h, nil
 }
 
@@ -78,7 +78,7 @@ func (h *Handler) Add(c Controller) (remove func()) {
 	}
 }
 
-func (h *Handler) list() views {
+func (h *Handler) list() controllerViews {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.views)
@@ -105,11 +105,11 @@ func (h *Handler) serveExplain(w http.ResponseWriter, r *http.Request) {
 		}
 		diagnoses = append(diagnoses, d)
 	}
-	respond(w, r, worst(diagnoses, 1)[0])
+	respond(w, r, mostSevere(diagnoses, 1)[0])
 }
 
 func (h *Handler) serveQueue(w http.ResponseWriter, r *http.Request) {
-	respond(w, r, h.list().queues(r.FormValue("namespace")))
+	respond(w, r, h.list().summarizeQueues(r.FormValue("namespace")))
 }
 
 func (h *Handler) servePipeline(w http.ResponseWriter, r *http.Request) {
@@ -120,7 +120,7 @@ func (h *Handler) servePipeline(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	f := filter{verdict: verdict(r.FormValue("verdict")), text: strings.ToLower(r.FormValue("find"))}
-	respondJSON(w, controllers[0].pipeline(f, all.queues("")))
+	respondJSON(w, controllers[0].pipeline(f, all.summarizeQueues("")))
 }
 
 func (h *Handler) serveRun(w http.ResponseWriter, r *http.Request) {
@@ -139,7 +139,7 @@ func (h *Handler) serveRun(w http.ResponseWriter, r *http.Request) {
 }
 
 // requestedObject returns the object that the parameters kind and key name, and at least one controller that is responsible for it.
-func (h *Handler) requestedObject(r *http.Request) (views, cache.ObjectName, error) {
+func (h *Handler) requestedObject(r *http.Request) (controllerViews, cache.ObjectName, error) {
 	key, err := cache.ParseObjectName(r.FormValue("key"))
 	if err != nil || key.Name == "" {
 		return nil, key, fmt.Errorf("key=%q: want namespace/name or name", r.FormValue("key"))
@@ -151,9 +151,9 @@ func (h *Handler) requestedObject(r *http.Request) (views, cache.ObjectName, err
 	return controllers.responsibleFor(key), key, nil
 }
 
-// guard rejects requests from other web pages, except for a link to the page. Against DNS rebinding, it accepts only
+// rejectCrossSite rejects requests from other web pages, except for a link to the page. Against DNS rebinding, it accepts only
 // localhost and IP addresses as the host.
-func guard(next http.Handler) http.Handler {
+func rejectCrossSite(next http.Handler) http.Handler {
 	next = http.NewCrossOriginProtection().Handler(next) // that allows every GET, so the rest is checked here
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, site := (&url.URL{Host: r.Host}).Hostname(), r.Header.Get("Sec-Fetch-Site")

@@ -28,7 +28,7 @@ const (
 // queryLive asks the API server what the process cannot know: whether an object is outside its selectors, whether the
 // cache has missed a change, and the state of its pods. The diagnosis is zero if none of that applies.
 func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (diagnosis, error) {
-	primary := v.primary(key.Namespace)
+	primary := v.primaryInformer(key.Namespace)
 	if primary == nil {
 		return diagnosis{}, nil
 	}

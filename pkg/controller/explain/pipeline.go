@@ -20,9 +20,9 @@ type pipeline struct {
 	Kind, Name string // of the resource and of the controller
 	Now        time.Time
 	Standby    diagnosis
-	Watches    []watch
-	Others     []watch
-	Queues     queues // of all controllers
+	Watches    []watchStatus
+	Others     []watchStatus
+	Queues     queueSummaries // of all controllers
 	Recent     []controller.Outcome
 	Verdicts   map[verdict]int // counts all objects, whatever the filter
 	Objects    []diagnosis     // the worst that match the filter
@@ -41,7 +41,7 @@ func (f filter) matches(d diagnosis) bool {
 	return f.text == "" || strings.Contains(strings.ToLower(d.Key+" "+d.Why), f.text)
 }
 
-func (v *controllerView) pipeline(f filter, queues queues) pipeline {
+func (v *controllerView) pipeline(f filter, queues queueSummaries) pipeline {
 	now, s, recent := time.Now(), v.snapshot(), v.Queue.Recent()
 	verdicts, objects := v.diagnoseAll(s, f)
 	return pipeline{
@@ -50,7 +50,7 @@ func (v *controllerView) pipeline(f filter, queues queues) pipeline {
 		Now:      now,
 		Standby:  s.standby,
 		Watches:  s.watches,
-		Others:   s.others,
+		Others:   s.otherWatches,
 		Queues:   queues,
 		Recent:   recent[max(0, len(recent)-maxListedOutcomes):],
 		Verdicts: verdicts,
@@ -69,10 +69,10 @@ func (v *controllerView) diagnoseAll(s *snapshot, f filter) (verdicts map[verdic
 			listed = append(listed, d)
 		}
 		if len(listed) == 5*maxListedObjects { // sorting in batches is much cheaper than sorting all at the end
-			listed = worst(listed, maxListedObjects)
+			listed = mostSevere(listed, maxListedObjects)
 		}
 	}
-	listed = worst(listed, maxListedObjects)
+	listed = mostSevere(listed, maxListedObjects)
 	for n, d := range listed {
 		listed[n] = d.sanitized()
 	}

@@ -29,7 +29,7 @@ func queryPods(ctx context.Context, kube kubernetes.Interface, live *unstructure
 	}
 	disruptions, err := podstatus.Disruptions(ctx, pods, selector)
 	if len(disruptions) > 0 {
-		d.Steps = append(d.Steps, step{markDoubt, "disrupted", describeDisruptions(disruptions)})
+		d.Steps = append(d.Steps, step{markWarning, "disrupted", describeDisruptions(disruptions)})
 		d.Do = cmp.Or(d.Do, disruptions[0].Command)
 	}
 	return d, err
@@ -53,9 +53,9 @@ func findUnreadyPod(ctx context.Context, pods coreclient.PodInterface, selector 
 
 // describeDisruptions has a line for each of the latest. Only the first has its Detail, which the others usually repeat.
 func describeDisruptions(all []podstatus.Problem) string {
-	lines := []string{ago(all[0].Since) + " ago, " + status.Sanitize(all[0].String())}
+	lines := []string{age(all[0].Since) + " ago, " + status.Sanitize(all[0].String())}
 	for _, p := range all[1:min(len(all), maxDisruptions)] {
-		lines = append(lines, ago(p.Since)+" ago, "+status.Sanitize(p.Summary))
+		lines = append(lines, age(p.Since)+" ago, "+status.Sanitize(p.Summary))
 	}
 	if more := len(all) - len(lines); more > 0 {
 		lines = append(lines, fmt.Sprint("and ", more, " more"))

@@ -17,19 +17,19 @@ import (
 // maxListedKeys is how many keys of each group a summary lists.
 const maxListedKeys = 20
 
-// queue summarizes a work queue. It groups queued keys by priority, and the others by state.
-type queue struct {
+// queueSummary summarizes a work queue. It groups queued keys by priority, and the others by state.
+type queueSummary struct {
 	Kind, Name string // of the resource and of the controller
 	Workers    int
 	Count      map[string]int // by group
 	Entries    []controller.Entry
-	Usage      usage
+	Usage      workerUsage
 }
 
-type queues []queue
+type queueSummaries []queueSummary
 
-// queues summarizes the keys of a namespace and the cluster-scoped ones, or all keys if namespace is "".
-func (all views) queues(namespace string) (qs queues) {
+// summarizeQueues summarizes the keys of a namespace and the cluster-scoped ones, or all keys if namespace is "".
+func (all controllerViews) summarizeQueues(namespace string) (qs queueSummaries) {
 	isShown := func(key cache.ObjectName) bool {
 		return namespace == "" || key.Namespace == "" || key.Namespace == namespace
 	}
@@ -39,9 +39,9 @@ func (all views) queues(namespace string) (qs queues) {
 	return qs
 }
 
-func (v *controllerView) summarizeQueue(isShown func(cache.ObjectName) bool) queue {
+func (v *controllerView) summarizeQueue(isShown func(cache.ObjectName) bool) queueSummary {
 	entries := v.Queue.Entries()
-	q := queue{Kind: v.name(), Name: v.Queue.Name, Workers: v.Queue.Options.Workers, Count: map[string]int{}}
+	q := queueSummary{Kind: v.name(), Name: v.Queue.Name, Workers: v.Queue.Options.Workers, Count: map[string]int{}}
 	q.Usage = recentUsage(v.Queue.Recent(), entries, isShown)
 	for _, e := range entries {
 		if !isShown(e.Key) {
@@ -61,11 +61,11 @@ func (v *controllerView) summarizeQueue(isShown func(cache.ObjectName) bool) que
 }
 
 // String has, for each queue, a line of counts, a table of keys and who has used the workers.
-func (all queues) String() string {
+func (all queueSummaries) String() string {
 	var text strings.Builder
 	for _, q := range all {
 		title := q.Kind
-		if slices.ContainsFunc(all, func(other queue) bool { return other.Kind == q.Kind && other.Name != q.Name }) {
+		if slices.ContainsFunc(all, func(other queueSummary) bool { return other.Kind == q.Kind && other.Name != q.Name }) {
 			title += " (" + q.Name + ")"
 		}
 		queued := q.Count["High"] + q.Count["Normal"] + q.Count["Low"]
@@ -76,7 +76,7 @@ func (all queues) String() string {
 	return text.String()
 }
 
-func (q queue) keyTable() string {
+func (q queueSummary) keyTable() string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	for _, state := range []controller.State{controller.Processing, controller.Queued, controller.Delayed, controller.Idle} {
@@ -129,14 +129,14 @@ func (s *snapshot) queueStep(key cache.ObjectName, recent []controller.Outcome, 
 	c := s.competitorsOf(own)
 	lines := []string{fmt.Sprintf("%s, with priority %s (share %d)", own.Describe(), own.Priority, shares[own.Priority])}
 	if c.ahead > 0 {
-		lines = append(lines, "behind "+count(c.ahead, "key")+" of the same namespace and priority")
+		lines = append(lines, "behind "+pluralize(c.ahead, "key")+" of the same namespace and priority")
 	}
 	if len(c.otherNamespaces) > 0 {
-		lines = append(lines, "beside "+count(len(c.otherNamespaces), "other namespace")+" of the same priority")
+		lines = append(lines, "beside "+pluralize(len(c.otherNamespaces), "other namespace")+" of the same priority")
 	}
 	for priority := controller.High; priority >= controller.Low; priority-- {
 		if n := c.otherPriorities[priority]; n > 0 {
-			lines = append(lines, fmt.Sprintf("beside %s with priority %s (share %d)", count(n, "key"), priority, shares[priority]))
+			lines = append(lines, fmt.Sprintf("beside %s with priority %s (share %d)", pluralize(n, "key"), priority, shares[priority]))
 		}
 	}
 	if len(c.running) > 0 {
@@ -162,8 +162,8 @@ func describeRunning(running []controller.Entry) string {
 	return strings.Join(names, ", ")
 }
 
-// count returns "1 key" or "2 keys".
-func count(n int, noun string) string {
+// pluralize returns "1 key" or "2 keys".
+func pluralize(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}

@@ -94,7 +94,7 @@ func TestUsageCoversOnlyThePeriodForWhichAllOutcomesAreKnown(t *testing.T) {
 			f.work(t, "fast", fmt.Sprint(n), 10*time.Millisecond)
 		}
 
-		got := getJSON[[]struct{ Usage usage }](t, f.handler, "/debug/queue?format=json")[0].Usage
+		got := getJSON[[]struct{ Usage workerUsage }](t, f.handler, "/debug/queue?format=json")[0].Usage
 
 		const period = (controller.HistorySize - 1) * 10 * time.Millisecond
 		want := []consumer{{"fast", period, 50}, {"slow", period, 50}}

@@ -8,12 +8,12 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// views are controllers, in the order in which they were added.
-type views []*controllerView
+// controllerViews are controllers, in the order in which they were added.
+type controllerViews []*controllerView
 
 // ofKind returns the controllers that the parameter kind of a request means: at least one, or an error. kind is the name of a
 // controller, a resource, or the singular or a prefix of a resource. If it is empty, it means the first controller.
-func (all views) ofKind(kind string) (views, error) {
+func (all controllerViews) ofKind(kind string) (controllerViews, error) {
 	if named := all.where(func(v *controllerView) bool { return kind == "" || kind == v.Queue.Name }); len(named) > 0 {
 		return named[:1], nil
 	}
@@ -30,7 +30,7 @@ func (all views) ofKind(kind string) (views, error) {
 
 // closestTo returns a controller whose resource is kind, or else the one with the shortest resource that begins with it, so that
 // pod means pods and not podtemplates. It returns nil if there is none.
-func (all views) closestTo(kind string) *controllerView {
+func (all controllerViews) closestTo(kind string) *controllerView {
 	prefix := strings.TrimSuffix(strings.ToLower(kind), "y") // so that proxy finds proxies
 	var closest *controllerView
 	for _, v := range all {
@@ -46,16 +46,16 @@ func (all views) closestTo(kind string) *controllerView {
 
 // responsibleFor returns the controllers that cache an object. If none does, it returns the one that can best say why: the first
 // that watches the namespace, or else the first of all.
-func (all views) responsibleFor(key cache.ObjectName) views {
+func (all controllerViews) responsibleFor(key cache.ObjectName) controllerViews {
 	if caching := all.where(func(v *controllerView) bool { return v.object(key) != nil }); len(caching) > 0 {
 		return caching
 	}
-	if watching := all.where(func(v *controllerView) bool { return v.primary(key.Namespace) != nil }); len(watching) > 0 {
+	if watching := all.where(func(v *controllerView) bool { return v.primaryInformer(key.Namespace) != nil }); len(watching) > 0 {
 		return watching[:1]
 	}
 	return all[:1]
 }
 
-func (all views) where(matches func(*controllerView) bool) views {
+func (all controllerViews) where(matches func(*controllerView) bool) controllerViews {
 	return slices.DeleteFunc(slices.Clone(all), func(v *controllerView) bool { return !matches(v) })
 }

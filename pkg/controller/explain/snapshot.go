@@ -17,21 +17,21 @@ type snapshot struct {
 	cluster  string
 	external bool // the keys name something outside Kubernetes, so there is no primary informer
 
-	standby diagnosis // zero if this process is the leader
-	watches []watch   // of the informers that the controller requires
-	others  []watch   // of the process's other informers, if they are stale or of another cluster
-	entries map[cache.ObjectName]controller.Entry
+	standby      diagnosis     // zero if this process is the leader
+	watches      []watchStatus // of the informers that the controller requires
+	otherWatches []watchStatus // of the process's other informers, if they are stale or of another cluster
+	entries      map[cache.ObjectName]controller.Entry
 }
 
-// watch is the status of one informer.
-type watch struct {
+// watchStatus is the status of one informer.
+type watchStatus struct {
 	informer.Status
 	affects func(namespace string) bool // whether the objects of a namespace need this informer
 }
 
 // location returns a suffix such as " in namespace system in cluster west". It leaves out an object's own namespace, and the
 // process's own cluster.
-func (w watch) location(namespace string) string {
+func (w watchStatus) location(namespace string) string {
 	var location string
 	if w.Namespace != "" && w.Namespace != namespace {
 		location += " in namespace " + w.Namespace
@@ -51,14 +51,14 @@ func (v *controllerView) snapshot() *snapshot {
 		entries:  map[cache.ObjectName]controller.Entry{},
 	}
 	for _, i := range v.Informers {
-		s.watches = append(s.watches, watch{Status: i.Status(), affects: i.IsNeededFor})
+		s.watches = append(s.watches, watchStatus{Status: i.Status(), affects: i.IsNeededFor})
 	}
 	for _, i := range v.process.monitor.Informers() {
 		if slices.Contains(v.Informers, i) {
 			continue
 		}
 		if status := i.Status(); status.Error != "" || status.Cluster != "" {
-			s.others = append(s.others, watch{Status: status, affects: i.IsNeededFor})
+			s.otherWatches = append(s.otherWatches, watchStatus{Status: status, affects: i.IsNeededFor})
 		}
 	}
 	for _, e := range v.Queue.Entries() {

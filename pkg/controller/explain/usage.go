@@ -20,8 +20,8 @@ const (
 	topConsumers = 5               // how many namespaces and keys it names
 )
 
-// usage says who has used the workers lately.
-type usage struct {
+// workerUsage says who has used the workers lately.
+type workerUsage struct {
 	Period           time.Duration // that ends now
 	Total            time.Duration // of all keys, also those that are not shown
 	Namespaces, Keys []consumer    // the largest first
@@ -35,9 +35,9 @@ type consumer struct {
 
 // recentUsage adds up the finished and the running reconciles. The queue keeps a limited number of outcomes, so the period
 // begins no earlier than the oldest of them ended: what ran before that is not known.
-func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShown func(cache.ObjectName) bool) usage {
+func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShown func(cache.ObjectName) bool) workerUsage {
 	now := time.Now()
-	u := usage{Period: usagePeriod}
+	u := workerUsage{Period: usagePeriod}
 	if len(recent) == controller.HistorySize {
 		u.Period = min(u.Period, now.Sub(recent[0].StartTime)-recent[0].Duration)
 	}
@@ -63,11 +63,11 @@ func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShow
 			add(e.Key, e.Since, now.Sub(e.Since))
 		}
 	}
-	u.Namespaces, u.Keys = largest(byNamespace, u.Total), largest(byKey, u.Total)
+	u.Namespaces, u.Keys = largestConsumers(byNamespace, u.Total), largestConsumers(byKey, u.Total)
 	return u
 }
 
-func largest(times map[string]time.Duration, total time.Duration) (consumers []consumer) {
+func largestConsumers(times map[string]time.Duration, total time.Duration) (consumers []consumer) {
 	for name, t := range times {
 		consumers = append(consumers, consumer{Name: name, Time: t, Percent: int(math.Round(100 * t.Seconds() / total.Seconds()))})
 	}
@@ -80,7 +80,7 @@ func largest(times map[string]time.Duration, total time.Duration) (consumers []c
 }
 
 // String returns a table, or "" if nothing has run.
-func (u usage) String() string {
+func (u workerUsage) String() string {
 	if u.Total == 0 {
 		return ""
 	}
