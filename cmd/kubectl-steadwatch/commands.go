@@ -11,7 +11,9 @@ import (
 	"strings"
 )
 
-// explain explains the objects that "kubectl get" returns for args. The exit code is that of the worst verdict.
+// explain runs "kubectl get" with args, and prints an explanation of each object that it returns.
+// exitCode is the highest exit code among the verdicts of the objects. If the controller cannot be
+// queried about an object, explain adds the error to errs and continues with the next object.
 func (p *plugin) explain(ctx context.Context, args []string) (exitCode int, errs error) {
 	objects, err := p.kubectl.get(ctx, p.namespace, p.allNamespaces, args...)
 	if err != nil {
@@ -20,7 +22,8 @@ func (p *plugin) explain(ctx context.Context, args []string) (exitCode int, errs
 	if len(objects) == 0 {
 		return exitUnknown, errors.New("no objects found: check the namespace (-n, -A)")
 	}
-	// Without a leader each object fails below. Its status is then all that can be said.
+	// If no leader is found, the query for each object fails below. The text output then shows the
+	// object's Ready condition instead of an explanation.
 	leases, leasesErr := findLeases(ctx, p.kubectl, p.lease)
 	for _, o := range objects {
 		p.printHeading(o, len(objects))
@@ -38,7 +41,8 @@ func (p *plugin) explain(ctx context.Context, args []string) (exitCode int, errs
 	return exitCode, errs
 }
 
-// explainObject asks the leader that reconciles the object's resource and shard.
+// explainObject returns the controller's explanation of o. It queries the leader that reconciles
+// the resource of o in the shard of o.
 func (p *plugin) explainObject(ctx context.Context, leases []object, o object) (explanation string, err error) {
 	group, resource, err := p.kubectl.resourceOf(ctx, o)
 	if err != nil {
@@ -52,7 +56,9 @@ func (p *plugin) explainObject(ctx context.Context, leases []object, o object) (
 	return p.leaders.query(ctx, lease, "explain", query)
 }
 
-// describeStatus returns the message of an object's Ready condition, safe for a terminal.
+// describeStatus returns one line that says whether o is Ready, followed by the message of its
+// Ready condition. Control characters are replaced, so that the result is safe to print to a
+// terminal.
 func describeStatus(o object) string {
 	n := slices.IndexFunc(o.Status.Conditions, func(c condition) bool { return c.Type == "Ready" })
 	if n < 0 {
@@ -68,11 +74,13 @@ func describeStatus(o object) string {
 	return controlCharacters.ReplaceAllString(state+": "+cmp.Or(ready.Message, ready.Reason), "?")
 }
 
-// exitCodeOf reads the verdict of an explanation, in either format.
+// exitCodeOf returns the exit code for the verdict in an explanation. The explanation can be in
+// text or JSON format.
 func exitCodeOf(explanation string) int {
 	var diagnosis struct{ Verdict string }
 	if json.Unmarshal([]byte(explanation), &diagnosis) != nil {
-		diagnosis.Verdict, _, _ = strings.Cut(explanation, ":") // the text format starts with the verdict
+		// The text format starts with the verdict.
+		diagnosis.Verdict, _, _ = strings.Cut(explanation, ":")
 	}
 	switch diagnosis.Verdict {
 	case "converged":
@@ -83,7 +91,8 @@ func exitCodeOf(explanation string) int {
 	return exitNotConverged
 }
 
-// queue prints the workqueues of every leader that is reachable.
+// queue prints the work queues of every leader. If some leaders cannot be reached, queue still
+// prints the queues of the other leaders, and returns the joined errors.
 func (p *plugin) queue(ctx context.Context) (errs error) {
 	leases, err := findLeases(ctx, p.kubectl, p.lease)
 	if err != nil {
@@ -98,7 +107,8 @@ func (p *plugin) queue(ctx context.Context) (errs error) {
 	return errs
 }
 
-// open prints a local URL for the leader's live page, and blocks until the port forwarding ends.
+// open forwards a local port to the leader and prints the URL of the leader's live debug page. It
+// blocks until the port forwarding ends.
 func (p *plugin) open(ctx context.Context) error {
 	leases, err := findLeases(ctx, p.kubectl, p.lease)
 	if err != nil {
@@ -117,7 +127,9 @@ func (p *plugin) open(ctx context.Context) error {
 	return nil
 }
 
-// printHeading names a part of the text output, if there are several.
+// printHeading prints the name of o as the heading of a section of the output. parts is the total
+// number of sections. printHeading prints nothing if there is only one section, or if the output
+// format is JSON.
 func (p *plugin) printHeading(o object, parts int) {
 	if p.format == "text" && parts > 1 {
 		fmt.Printf("==> %s <==\n", o)

@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-// object has the fields that the plugin reads from any object, from a Lease and from a list.
+// object holds the fields that the plugin reads from the JSON output of kubectl. The same type is
+// used for all kinds: Spec applies only to a Lease, and Items applies only to a list.
 type object struct {
 	APIVersion, Kind string
 	Metadata         struct {
@@ -31,10 +32,10 @@ type condition struct {
 
 func (o object) String() string { return path.Join(o.Metadata.Namespace, o.Metadata.Name) }
 
-// kubectl runs the program of that name.
+// kubectl runs the kubectl binary, which it finds in PATH.
 type kubectl struct {
-	flags     []string                 // for every invocation
-	discovery map[string][]apiResource // by the URI of a group version
+	flags     []string                 // passed to every invocation
+	discovery map[string][]apiResource // cached resources, keyed by the URI of the group version
 }
 
 type apiResource struct{ Name, Kind string }
@@ -47,7 +48,8 @@ func (k *kubectl) command(ctx context.Context, verb string, args ...string) *exe
 	return exec.CommandContext(ctx, "kubectl", slices.Concat([]string{verb}, k.flags, args)...)
 }
 
-// get runs "kubectl get". An empty namespace is that of the current context.
+// get runs "kubectl get" with args and returns the resulting objects. If namespace is empty,
+// kubectl uses the namespace of the current context.
 func (k *kubectl) get(ctx context.Context, namespace string, allNamespaces bool, args ...string) ([]object, error) {
 	flags := []string{"--output=json", "--namespace=" + namespace, fmt.Sprint("--all-namespaces=", allNamespaces)}
 	out, err := k.command(ctx, "get", append(flags, args...)...).Output()
@@ -58,14 +60,17 @@ func (k *kubectl) get(ctx context.Context, namespace string, allNamespaces bool,
 		return nil, err
 	}
 	var o object
-	_ = json.Unmarshal(out, &o) // it skips fields of an unexpected type, and a malformed object needs explaining most
+	// Ignore the error, because a malformed object needs an explanation the most. Unmarshal skips
+	// fields of an unexpected type and still decodes the other fields.
+	_ = json.Unmarshal(out, &o)
 	if o.Kind == "List" {
 		return o.Items, nil
 	}
 	return []object{o}, nil
 }
 
-// resourceOf looks up the API group and the plural name of an object's kind.
+// resourceOf returns the API group and the plural resource name for the kind of o, for example
+// "apps" and "deployments". It uses the API server's discovery endpoint.
 func (k *kubectl) resourceOf(ctx context.Context, o object) (group, resource string, err error) {
 	group, _, hasGroup := strings.Cut(o.APIVersion, "/")
 	uri := "/apis/" + o.APIVersion
@@ -74,14 +79,16 @@ func (k *kubectl) resourceOf(ctx context.Context, o object) (group, resource str
 	}
 	resources, err := k.discover(ctx, uri)
 	for _, r := range resources {
-		if r.Kind == o.Kind && !strings.Contains(r.Name, "/") { // a subresource can have the same kind
+		// A subresource can have the same kind as its resource, so skip names with a slash.
+		if r.Kind == o.Kind && !strings.Contains(r.Name, "/") {
 			return group, r.Name, nil
 		}
 	}
 	return "", "", errors.Join(fmt.Errorf("cannot discover %s at %s", o.Kind, uri), err)
 }
 
-// discover returns the resources of a group version, and remembers them.
+// discover returns the resources of the group version at uri, such as "/apis/apps/v1". It caches
+// the result, so that each group version is requested only once.
 func (k *kubectl) discover(ctx context.Context, uri string) ([]apiResource, error) {
 	if resources, found := k.discovery[uri]; found {
 		return resources, nil

@@ -12,25 +12,30 @@ import (
 	"time"
 )
 
-// A tenant's pod can pose as a leader, so a response is limited in size, and its control characters are replaced.
+// maxResponseSize limits the size of a leader's response, in bytes. Responses are untrusted,
+// because a tenant's pod can impersonate a leader. For the same reason, query replaces their
+// control characters.
 const maxResponseSize = 16 << 20
 
-// controlCharacters matches all but newline.
+// controlCharacters matches every control character except newline.
 var controlCharacters = regexp.MustCompile(`[^\P{Cc}\n]`)
 
-// leaderClient reaches the debug endpoints of the pods that hold Leases, with one "kubectl port-forward" for each.
+// leaderClient sends requests to the debug endpoints of leaders. A leader is the pod that holds a
+// leader election Lease. leaderClient starts one "kubectl port-forward" process for each Lease.
 type leaderClient struct {
 	kubectl    *kubectl
-	format     string            // of the responses
-	addresses  map[string]string // local ones, by Lease
-	forwarding sync.WaitGroup    // the port-forward processes
+	format     string            // the response format to request: "text" or "json"
+	addresses  map[string]string // the forwarded local address for each Lease
+	forwarding sync.WaitGroup    // tracks the port-forward processes
 }
 
 func newLeaderClient(k *kubectl, format string) *leaderClient {
 	return &leaderClient{kubectl: k, format: format, addresses: map[string]string{}}
 }
 
-// query returns the response of a leader's debug endpoint, safe for a terminal. The request carries no credentials.
+// query sends a GET request for /debug/ENDPOINT to the pod that holds lease, and returns the
+// response body. Control characters in the body are replaced, so that it is safe to print to a
+// terminal. The request carries no credentials.
 func (l *leaderClient) query(ctx context.Context, lease object, endpoint string, query url.Values) (string, error) {
 	address, err := l.forward(ctx, lease)
 	if err != nil {
@@ -52,7 +57,8 @@ func (l *leaderClient) query(ctx context.Context, lease object, endpoint string,
 	return controlCharacters.ReplaceAllString(string(body), "?"), nil
 }
 
-// forward returns a local address for the debug port of a Lease's holder, valid until ctx is canceled.
+// forward returns a local address that is forwarded to the debug port of the pod that holds lease.
+// The first call for a Lease starts "kubectl port-forward", which runs until ctx is canceled.
 func (l *leaderClient) forward(ctx context.Context, lease object) (address string, err error) {
 	if address, found := l.addresses[lease.String()]; found {
 		return address, nil
@@ -69,8 +75,11 @@ func (l *leaderClient) forward(ctx context.Context, lease object) (address strin
 	}
 	_, err = fmt.Fscanf(stdout, "Forwarding from %s", &address)
 	l.forwarding.Go(func() {
-		_, _ = io.Copy(io.Discard, stdout) // kubectl logs every connection, and would block if nobody read that
-		_ = command.Wait()                 // kubectl prints its own errors, and in the end it is killed
+		// kubectl logs every connection, and would block if its output were not read.
+		_, _ = io.Copy(io.Discard, stdout)
+		// Ignore the error, because kubectl prints its own errors, and is killed when the plugin
+		// exits.
+		_ = command.Wait()
 	})
 	if err != nil {
 		return "", fmt.Errorf("cannot forward to the debug port %q of pod %q, which holds Lease %s", port, pod, lease)
@@ -79,5 +88,5 @@ func (l *leaderClient) forward(ctx context.Context, lease object) (address strin
 	return address, nil
 }
 
-// wait returns when all port forwarding has ended.
+// wait blocks until all port-forward processes have exited.
 func (l *leaderClient) wait() { l.forwarding.Wait() }

@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// A tenant's pod can pose as a leader, so its response is untrusted. The rest of the plugin is tested in hack/e2e/explain,
-// with kubectl and an API server.
+// A tenant's pod can impersonate a leader, so a leader's response is untrusted. The remaining
+// behavior of the plugin is tested in hack/e2e/explain, with kubectl and an API server.
 
-// queryLeader queries a leader that is already forwarded, and that responds with body.
+// queryLeader queries a fake leader that responds with body. It skips the port forwarding.
 func queryLeader(t *testing.T, body string) (string, error) {
 	pod := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
 	defer pod.Close()

@@ -9,28 +9,34 @@ import (
 	"strings"
 )
 
-// The labels that a manager puts on its leader election Lease, beside GROUP/RESOURCE for each resource that it reconciles.
-// They are repeated here, because importing them would link all of client-go.
+// A manager sets these labels on its leader election Lease. It also sets a label GROUP/RESOURCE for
+// each resource that it reconciles. The constants are duplicated here, because importing them would
+// link all of client-go into the plugin.
 const (
 	managerLabel   = "steadwatch.tejo.dev/manager"
 	debugPortLabel = "steadwatch.tejo.dev/debug-port"
 	shardLabel     = "steadwatch.tejo.dev/shard"
 )
 
-// holderPod returns the name of the pod that holds a Lease, or "".
+// holderPod returns the name of the pod that holds the Lease o. It returns "" if the Lease has no
+// holder.
 func (o object) holderPod() string {
 	pod, _, _ := strings.Cut(o.Spec.HolderIdentity, "_")
 	return pod
 }
 
-// findLeases returns the managers' leader election Leases that match NAMESPACE[/NAME] and whose holder runs: at least one, or
-// an error. An empty filter matches all.
+// findLeases returns the leader election Leases of the running managers. filter has the form
+// NAMESPACE[/NAME] and restricts the search. An empty filter searches all namespaces, and falls
+// back to steadwatch-system if that request fails. findLeases returns an error if it finds no
+// Lease.
 func findLeases(ctx context.Context, k *kubectl, filter string) ([]object, error) {
 	namespace, name, _ := strings.Cut(filter, "/")
 	leases, err := k.get(ctx, namespace, filter == "", "leases.coordination.k8s.io", "-l="+managerLabel)
 	switch {
 	case err != nil && filter == "":
-		return findLeases(ctx, k, "steadwatch-system") // for users without cluster-wide access
+		// The user might not have cluster-wide access, so try the default namespace of the
+		// controller.
+		return findLeases(ctx, k, "steadwatch-system")
 	case err != nil && strings.Contains(err.Error(), "Forbidden"):
 		return nil, fmt.Errorf("you need the permissions to list leases, get pods and create pods/portforward in the controller's "+
 			"namespace, %s. Without them, use kubectl describe, which shows the object's status and Events: %w", namespace, err)
@@ -46,17 +52,21 @@ func findLeases(ctx context.Context, k *kubectl, filter string) ([]object, error
 	return leases, nil
 }
 
-// hasHolderPod is false if a Lease was released, or if its holder's pod is gone, as after a shard was removed. It does not look at
-// the expiry, because this machine's clock may be wrong.
+// hasHolderPod reports whether lease is held by a pod that still exists. It returns false if the
+// Lease was released or if the pod was deleted, for example because its shard was removed. It does
+// not check whether the Lease has expired, because the local clock can be wrong.
 func hasHolderPod(ctx context.Context, k *kubectl, lease object) bool {
 	if lease.holderPod() == "" {
 		return false
 	}
 	_, err := k.get(ctx, lease.Metadata.Namespace, false, "pod/"+lease.holderPod())
-	return err == nil || !strings.Contains(err.Error(), "(NotFound)") // port forwarding reports any other error
+	// Ignore errors other than NotFound here, because the port forwarding reports them later.
+	return err == nil || !strings.Contains(err.Error(), "(NotFound)")
 }
 
-// leaseFor returns the Lease of the leader that reconciles a resource in a shard.
+// leaseFor returns the Lease of the leader that reconciles the given resource in the given shard.
+// If that shard has no leader, leaseFor uses a Lease without a shard label. It returns an error
+// unless exactly one Lease matches.
 func leaseFor(leases []object, group, resource, shard string) (object, error) {
 	byShard := map[string][]object{}
 	for _, lease := range leases {
@@ -66,7 +76,9 @@ func leaseFor(leases []object, group, resource, shard string) (object, error) {
 	}
 	candidates := byShard[shard]
 	if len(candidates) == 0 {
-		candidates = byShard[""] // it may run with --shard=*; otherwise it reports that the object is in another shard
+		// A leader without a shard label might run with --shard=* and reconcile all shards.
+		// Otherwise, its response says that the object belongs to another shard.
+		candidates = byShard[""]
 	}
 	if len(candidates) == 0 {
 		return object{}, fmt.Errorf("no leader reconciles %s in this object's shard", resource)
@@ -74,8 +86,9 @@ func leaseFor(leases []object, group, resource, shard string) (object, error) {
 	return onlyLease(candidates)
 }
 
-// onlyLease never picks one of several candidates: any user who can create a Lease in some namespace can claim to be a leader.
-// There must be at least one.
+// onlyLease returns the single Lease in candidates, which must not be empty. If there are several
+// Leases, it returns an error that asks the user to choose. Choosing automatically would be unsafe,
+// because any user who can create a Lease in some namespace can claim to be a leader.
 func onlyLease(candidates []object) (object, error) {
 	if len(candidates) > 1 {
 		return object{}, fmt.Errorf("found several leaders: select one of %s with --lease", candidates)

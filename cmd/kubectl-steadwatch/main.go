@@ -1,8 +1,11 @@
-// Command kubectl-steadwatch is a kubectl plugin that queries the debug endpoint of any controller that runs on
-// pkg/controller/manager. usage.txt shows its use.
+// Command kubectl-steadwatch is a kubectl plugin that explains why an object does not converge. It
+// queries the debug endpoints of any controller that uses pkg/controller/manager. See usage.txt for
+// the commands.
 //
-// It finds the leader by the labels of its Lease (leases.go) and connects to it by port forwarding (leaders.go). It reaches the
-// cluster through kubectl (kubectl.go), so authentication, proxies and resource names work exactly as they do there.
+// The plugin finds the leader by the labels on the leader election Lease (leases.go), and connects
+// to the leader's pod by port forwarding (leaders.go). It runs kubectl for all access to the
+// cluster (kubectl.go), so authentication, proxies and resource names work exactly as they do in
+// kubectl.
 package main
 
 import (
@@ -20,25 +23,26 @@ import (
 //go:embed usage.txt
 var usage string
 
-// The exit codes, from best to worst.
+// These are the plugin's exit codes, from best to worst.
 const (
 	exitOK           = 0
 	exitNotConverged = 1
-	exitUnknown      = 2 // also for any error
+	exitUnknown      = 2 // the verdict is "unknown", or an error occurred
 )
 
-// options are what the command line says.
+// options holds the parsed command line.
 type options struct {
 	namespace     string
 	allNamespaces bool
 	format        string
-	lease         string   // NAMESPACE[/NAME], or "" for any
+	lease         string   // NAMESPACE[/NAME] of the leader's Lease, or "" to search
 	kubectlFlags  []string // passed on to kubectl
 	args          []string // the command and its arguments
 }
 
 func main() {
-	// Catching SIGPIPE keeps "| head" from leaving a port-forward process behind.
+	// Catch SIGPIPE, so that piping the output to "head" does not leave a port-forward process
+	// running.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
 	p := newPlugin(parseFlags())
 	exitCode, err := p.run(ctx)
@@ -51,7 +55,8 @@ func main() {
 	os.Exit(exitCode)
 }
 
-// parseFlags exits for --help and for an invalid flag.
+// parseFlags parses the command line. It exits the process if a flag is invalid or if --help is
+// given.
 func parseFlags() options {
 	var o options
 	flags := pflag.NewFlagSet("kubectl-steadwatch", pflag.ExitOnError)
@@ -72,7 +77,8 @@ func parseFlags() options {
 	return o
 }
 
-// plugin has a method for each command, in commands.go.
+// plugin holds the options and clients that the commands use. Each command is a method in
+// commands.go.
 type plugin struct {
 	options
 	kubectl *kubectl
