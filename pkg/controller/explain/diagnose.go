@@ -19,20 +19,20 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// verdict classifies the state of an object.
+// verdict summarizes the state of an object in one word, such as "converged" or "blocked".
 type verdict string
 
 const (
 	broken      verdict = "broken"      // the controller or its environment is at fault
-	blocked     verdict = "blocked"     // until a user intervenes
-	paused      verdict = "paused"      // by an annotation
-	unknown     verdict = "unknown"     // to this process
-	retrying    verdict = "retrying"    // with backoff, after an error that may be transient
-	progressing verdict = "progressing" // the controller or Kubernetes is working on it
+	blocked     verdict = "blocked"     // a user must intervene
+	paused      verdict = "paused"      // an annotation has paused the object's reconciles
+	unknown     verdict = "unknown"     // this process cannot determine the state
+	retrying    verdict = "retrying"    // the reconcile failed, and is retried with backoff
+	progressing verdict = "progressing" // the controller or Kubernetes is still working
 	converged   verdict = "converged"   // nothing is left to do
 )
 
-// The stages of the pipeline, in order.
+// These are the stages at which an object can be stuck, in the order in which it passes them.
 const (
 	atLeader = "leader"
 	atWatch  = "watch"
@@ -43,24 +43,27 @@ const (
 	atPods   = "pods"
 )
 
-// diagnosis is the verdict on an object, with its cause and advice. The zero value means that a check has found nothing.
+// diagnosis describes the state of one object. It holds a verdict (such as "blocked"), the cause,
+// and advice for the user. A check that finds no problem returns the zero diagnosis.
 type diagnosis struct {
 	Key     string
 	Verdict verdict
-	Stage   string    // that the object has reached
-	Why     string    // the cause, which may quote untrusted text
-	Do      string    // the advice, which is never taken from a message
+	Stage   string    // the stage that the object has reached
+	Why     string    // the cause, which can contain untrusted text
+	Do      string    // the advice, which is never copied from an untrusted message
 	Since   time.Time `json:",omitzero"`
-	Steps   []step    `json:",omitempty"` // only for a single object
+	Steps   []step    `json:",omitempty"` // set only by /debug/explain
 }
 
-// sanitized returns d as it may be shown.
+// sanitized returns a copy of d that is safe to display. The cause and the advice are truncated,
+// and their control characters are escaped.
 func (d diagnosis) sanitized() diagnosis {
 	d.Why, d.Do = status.Sanitize(d.Why), status.Sanitize(d.Do)
 	return d
 }
 
-// mostSevere sorts diagnoses by the severity of their verdict and then by age, and returns at most the first n.
+// mostSevere returns at most n diagnoses, with the most severe verdict first. Among diagnoses with
+// the same verdict, the oldest comes first. It sorts the given slice in place.
 func mostSevere(all []diagnosis, n int) []diagnosis {
 	order := []verdict{broken, blocked, paused, unknown, retrying, progressing, converged}
 	slices.SortFunc(all, func(a, b diagnosis) int {
@@ -70,7 +73,9 @@ func mostSevere(all []diagnosis, n int) []diagnosis {
 	return all[:min(n, len(all))]
 }
 
-// defaultAdvice is for a diagnosis without advice of its own. One with the verdict unknown always has some.
+// defaultAdvice returns generic advice for the verdict v, which is shown if a diagnosis has no
+// specific advice. It returns "" for the verdicts paused and unknown, which always come with
+// specific advice.
 func defaultAdvice(v verdict) string {
 	switch v {
 	case broken:
@@ -87,15 +92,19 @@ func defaultAdvice(v verdict) string {
 	return ""
 }
 
-// diagnose decides the verdict on an object, for both the page and the terminal. o is nil if it is not cached. live is
-// the result of queryLive, or zero.
+// diagnose returns the verdict, the cause and the advice for one object. Both the web page and the
+// text output use it. o is the cached object, or nil if the object is not cached. live is the
+// result of checking the object against the API server (see queryLive), or the zero value if there
+// is no result.
 func (s *snapshot) diagnose(key cache.ObjectName, o metav1.Object, live diagnosis) diagnosis {
 	d := s.firstProblem(key, o, live)
 	d.Key, d.Do = key.String(), cmp.Or(d.Do, defaultAdvice(d.Verdict))
 	return d
 }
 
-// firstProblem stops at the first stage with a problem, because later stages depend on it.
+// firstProblem checks the leader election, the watches, the cache, the worker and the object's
+// status, in that order. It returns the diagnosis of the first stage that has a problem, because
+// the later stages depend on that stage. If there is no problem, the verdict is converged.
 func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object, live diagnosis) diagnosis {
 	if s.standby.Verdict != "" {
 		return s.standby
@@ -117,25 +126,33 @@ func (s *snapshot) firstProblem(key cache.ObjectName, o metav1.Object, live diag
 		return d
 	}
 	d := diagnoseStatus(e, o)
-	if d.Verdict != converged && live.Stage == atPods { // a pod is the cause behind the status
+	// A pod is the reason why the object is not Ready, so report the pod's problem.
+	if d.Verdict != converged && live.Stage == atPods {
 		live.Verdict = cmp.Or(live.Verdict, d.Verdict)
 		return live
 	}
-	if d.Verdict == converged { // but its pods may have been disrupted
+	// A converged object can still have advice, if its pods were recently restarted or evicted.
+	if d.Verdict == converged {
 		d.Do = live.Do
 	}
 	return d
 }
 
-// requestURL matches the prefix of net/http's errors, which is long and differs for each request.
+// requestURL matches the request URL at the start of an error from net/http. The URL is removed
+// from messages, because it is long and differs for each request.
 var requestURL = regexp.MustCompile(`^Get "\S+": `)
 
+// describeError returns a message that names the stale cache and its error. namespace is the
+// namespace of the object that is being explained.
 func (w watchStatus) describeError(namespace string) string {
 	return "the cache of " + w.Resource + w.location(namespace) + " is stale: " + requestURL.ReplaceAllString(w.Error, "")
 }
 
-// advice is for a stale cache. If the process's own API server hangs, the leader loses its Lease. If that of another cluster does,
-// the only sign is an error about its watches, so the advice has to name that possibility.
+// advice tells the user what to do about this informer's stale cache.
+//
+// For an informer of another cluster, the advice mentions that the cluster's API server might hang,
+// because watch errors are the only symptom of that. The local cluster needs no such hint, because
+// the leader loses its Lease if the local API server hangs.
 func (w watchStatus) advice() string {
 	if w.Cluster == "" {
 		return "Fix the connection or the permission. The controller then continues by itself."
@@ -144,7 +161,9 @@ func (w watchStatus) advice() string {
 		"While it does not, no change arrives from it, not even by a relist."
 }
 
-// diagnoseWatches returns the problem of the informers that an object depends on, if any.
+// diagnoseWatches checks the informers that the object with the given key depends on. It reports a
+// problem if the object's namespace is not watched, if a cache is stale, or if an event handler or
+// index function failed for the object. Otherwise, it returns the zero diagnosis.
 func (s *snapshot) diagnoseWatches(key cache.ObjectName) diagnosis {
 	if key.Namespace != "" && !s.external && !s.watchesNamespace(key.Namespace) {
 		return diagnosis{Verdict: unknown, Stage: atWatch, Why: "this controller does not watch namespace " + key.Namespace,
@@ -174,7 +193,9 @@ func (s *snapshot) watchesNamespace(namespace string) bool {
 	})
 }
 
-// diagnoseExternalKey is for a key that names no object, so that only its reconciles are known.
+// diagnoseExternalKey diagnoses a queue key that refers to something outside Kubernetes. Such a key
+// has no cached object and no status, so the diagnosis depends only on whether its last reconcile
+// failed.
 func diagnoseExternalKey(e controller.Entry) diagnosis {
 	if e.Last.ConsecutiveFailures > 0 {
 		return diagnoseError(e.Last, nil)
@@ -183,7 +204,9 @@ func diagnoseExternalKey(e controller.Entry) diagnosis {
 		Do: "Check the result of its reconciles."}
 }
 
-// diagnoseCachedObject returns a problem if the object is not in the cache, is paused, or is undecodable.
+// diagnoseCachedObject reports a problem if the object is missing from the cache (o is nil), is
+// paused by an annotation, or cannot be decoded into its Go type. Otherwise, it returns the zero
+// diagnosis.
 func (s *snapshot) diagnoseCachedObject(e controller.Entry, o metav1.Object) diagnosis {
 	if o == nil {
 		return diagnosis{Verdict: unknown, Stage: atCache, Why: "there is no such object",
@@ -201,7 +224,8 @@ func (s *snapshot) diagnoseCachedObject(e controller.Entry, o metav1.Object) dia
 	return diagnosis{}
 }
 
-// diagnoseWorker returns a problem if the object's reconcile hangs, or its last one has failed.
+// diagnoseWorker reports a problem if the object's reconcile is still running after its deadline,
+// or if the last reconcile failed. Otherwise, it returns the zero diagnosis.
 func diagnoseWorker(e controller.Entry, o metav1.Object) diagnosis {
 	if e.State == controller.Processing && time.Now().After(e.Due) {
 		return diagnosis{Verdict: broken, Stage: atWorker, Why: "its reconcile ignores the deadline: " + e.Describe(),
@@ -213,16 +237,19 @@ func diagnoseWorker(e controller.Entry, o metav1.Object) diagnosis {
 	return diagnosis{}
 }
 
-// diagnoseError is for an object whose last reconcile has failed.
+// diagnoseError returns the diagnosis of an object whose last reconcile failed. The verdict depends
+// on the type of the failure and on the object's conditions. For example, a panic results in
+// "broken", and an ordinary error results in "retrying".
 func diagnoseError(last controller.Outcome, conditions []metav1.Condition) diagnosis {
 	d := diagnosis{Verdict: retrying, Stage: atWorker, Why: status.CauseFirst(last.Reason), Since: last.FailingSince}
 	switch {
 	case last.Loop != nil:
-		d.Why, _, _ = strings.Cut(d.Why, "\n") // it may also panic
+		// Keep only the first line, because the reconcile might also have panicked.
+		d.Why, _, _ = strings.Cut(d.Why, "\n")
 		d.Verdict, d.Do = diagnoseLoop(*last.Loop)
 	case last.Result == controller.ResultPanic, last.Result == controller.ResultTimeout:
 		d.Verdict = broken
-		d.Why, _, _ = strings.Cut(d.Why, "\n") // the stack is in the log
+		d.Why, _, _ = strings.Cut(d.Why, "\n") // the stack trace is in the log
 	case last.Result == controller.ResultTerminal:
 		d.Verdict, d.Do = blocked, "The error is terminal and is not retried. Change the object to reconcile it again."
 	case last.Result == controller.ResultBlocked, anyTrue(conditions, "Degraded", "Stalled"):
@@ -246,7 +273,9 @@ func diagnoseLoop(loop controller.Loop) (verdict, string) {
 	return blocked, "Let only one of the two set that field. Until then it has the other writer's value during each delay."
 }
 
-// diagnoseStatus is for an object whose last reconcile has not failed.
+// diagnoseStatus derives a diagnosis from the conditions and finalizers of o, and from its queue
+// entry e. It assumes that the last reconcile of o did not fail. The result always contains a
+// verdict.
 func diagnoseStatus(e controller.Entry, o metav1.Object) diagnosis {
 	conditions := status.Conditions(o)
 	ready := readyCondition(conditions)
@@ -255,7 +284,8 @@ func diagnoseStatus(e controller.Entry, o metav1.Object) diagnosis {
 
 	hasReady := ready.Type != ""
 	hasWorkLeft := e.State == controller.Queued || e.State == controller.Processing || e.Last.Reason != ""
-	isOutdated := ready.ObservedGeneration != 0 && ready.ObservedGeneration < o.GetGeneration() // some controllers never set it
+	// Some controllers never set observedGeneration, so 0 does not count as outdated.
+	isOutdated := ready.ObservedGeneration != 0 && ready.ObservedGeneration < o.GetGeneration()
 	deleted := o.GetDeletionTimestamp()
 	switch {
 	case deleted != nil && !hasWorkLeft && len(o.GetFinalizers()) > 0:
@@ -273,7 +303,7 @@ func diagnoseStatus(e controller.Entry, o metav1.Object) diagnosis {
 		d.Verdict = blocked
 	case ready.Status == metav1.ConditionUnknown, anyTrue(conditions, "Progressing", "Reconciling"):
 		d.Verdict = progressing
-	default: // it is not Ready, and nothing is working on it
+	default: // the object is not Ready, and nothing is working on it
 		d.Verdict = blocked
 	}
 	return d
@@ -283,7 +313,7 @@ func anyTrue(conditions []metav1.Condition, types ...string) bool {
 	return slices.ContainsFunc(types, func(t string) bool { return meta.IsStatusConditionTrue(conditions, t) })
 }
 
-// readyCondition returns the Ready condition, or the zero value.
+// readyCondition returns the Ready condition, or the zero value if there is none.
 func readyCondition(conditions []metav1.Condition) metav1.Condition {
 	return ptr.Deref(meta.FindStatusCondition(conditions, "Ready"), metav1.Condition{})
 }

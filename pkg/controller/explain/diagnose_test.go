@@ -33,7 +33,7 @@ func checkDiagnosis(t *testing.T, got, want diagnosis) {
 	}
 }
 
-// diagnoseWebApp diagnoses an object whose own cache is current.
+// diagnoseWebApp diagnoses app, assuming that the cache of WebApps is up to date.
 func diagnoseWebApp(app *v1alpha1.WebApp, entry controller.Entry) diagnosis {
 	key := cache.MetaObjectToName(app)
 	s := &snapshot{

@@ -297,7 +297,7 @@ func TestExplainObjectOfAnotherShard(t *testing.T) {
 	tests := []struct {
 		name             string
 		labels           map[string]string
-		lease            any // of the shard blue
+		lease            any // the Lease of the shard "blue"
 		noLeaderElection bool
 		want             diagnosis
 	}{
@@ -391,8 +391,8 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 		name       string
 		condition  metav1.Condition
 		pods       []corev1.Pod
-		forbidden  string  // a path
-		reconciles []error // one each second
+		forbidden  string  // the path for which the API server denies access
+		reconciles []error // the results of the reconciles, which run one second apart
 		want       string
 	}{
 		{

@@ -31,13 +31,13 @@ import (
 // API server are in hack/e2e/explain.
 
 func TestMain(m *testing.M) {
-	// Keep only the handler that logs. The other one sleeps until 1 ms after the previous error, which on a fake
-	// clock can be years ahead.
+	// Keep only the error handler that logs. The second handler sleeps until 1 ms after the
+	// previous error. On a fake clock, that time can be years in the future.
 	utilruntime.ErrorHandlers = utilruntime.ErrorHandlers[:1]
 	os.Exit(m.Run())
 }
 
-const generation = 2 // of every WebApp
+const generation = 2 // the generation of every WebApp
 
 var (
 	ready        = metav1.Condition{Type: "Ready", Status: "True", Message: "all pods are ready", ObservedGeneration: generation}

@@ -24,7 +24,8 @@ import (
 //go:embed page.html
 var page string
 
-// Handler explains the objects of the controllers that are added to it. It is safe for concurrent use.
+// Handler is an http.Handler that explains why objects do not converge. It serves information about
+// the controllers that were registered with [Handler.Add]. It is safe for concurrent use.
 type Handler struct {
 	mux     http.Handler
 	process process
@@ -33,18 +34,24 @@ type Handler struct {
 	views controllerViews
 }
 
-// NewHandler returns a Handler that serves a page at /, and below /debug/, as text or with format=json:
+// NewHandler returns a Handler without any controllers. The Handler serves a live web page at /,
+// and these endpoints under /debug/:
 //
-//	GET  explain?kind=webapp&key=prod/payments   why an object does not converge
-//	GET  queue?namespace=prod                    queued and failed keys, and who has used the workers; namespace is optional
-//	GET  pipeline?kind=webapp                    all that the page shows, only as JSON
-//	POST run?kind=webapp&key=prod/payments       enqueues an object with high priority
+//	GET  explain?kind=webapp&key=prod/payments  explains why an object does not converge
+//	GET  queue?namespace=prod                   lists queued and failed keys, and worker time
+//	GET  pipeline?kind=webapp                   returns the data for the web page, as JSON
+//	POST run?kind=webapp&key=prod/payments      enqueues an object with high priority
 //
-// kind is a resource or the name of a controller. The key of a cluster-scoped object is its name. Other paths below /debug/ go
-// to http.DefaultServeMux, for net/http/pprof. Cross-site requests are rejected.
+// The explain and queue endpoints return text by default, and JSON with the parameter format=json.
+// The parameter kind is a resource or the name of a controller. The key of a cluster-scoped object
+// is its name. The parameter namespace is optional.
 //
-// leader is nil for a process without leader election. With a monitor, which may be nil, the Handler also shows the caches of
-// other clusters, and any that is stale. NewHandler fails if no client can be built from config.
+// Other paths under /debug/ are passed to http.DefaultServeMux, so that net/http/pprof works.
+// Cross-site requests are rejected.
+//
+// leader must be nil if the process does not use leader election. monitor is optional. If it is
+// set, the Handler also shows the process's other caches if they are stale or belong to another
+// cluster. NewHandler returns an error if it cannot create clients from config.
 func NewHandler(config *rest.Config, leader *leaderelection.LeaderElector, monitor *informer.Monitor) (*Handler, error) {
 	ownClients, err := newClients(config)
 	if err != nil {
@@ -62,10 +69,11 @@ func NewHandler(config *rest.Config, leader *leaderelection.LeaderElector, monit
 	return h, nil
 }
 
-// ServeHTTP serves the paths that [NewHandler] lists.
+// ServeHTTP serves the endpoints that are described at [NewHandler].
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.mux.ServeHTTP(w, r) }
 
-// Add shows a controller until remove is called.
+// Add registers a controller, so that the Handler can explain its objects. Call the returned
+// function to unregister the controller.
 func (h *Handler) Add(c Controller) (remove func()) {
 	v := newControllerView(c, h.process)
 	h.mu.Lock()
@@ -86,10 +94,11 @@ func (h *Handler) list() controllerViews {
 
 func servePage(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Security-Policy", "default-src 'self' 'unsafe-inline' data:; frame-ancestors 'none'")
-	_, _ = io.WriteString(w, page) // it fails only if the client has gone
+	_, _ = io.WriteString(w, page) // fails only if the client disconnected
 }
 
-// serveExplain responds with the worst diagnosis, if several controllers reconcile the object.
+// serveExplain handles /debug/explain, which explains the state of one object. If several
+// controllers reconcile the object, the response contains the most severe of their diagnoses.
 func (h *Handler) serveExplain(w http.ResponseWriter, r *http.Request) {
 	controllers, key, err := h.requestedObject(r)
 	if err != nil {
@@ -138,7 +147,9 @@ func (h *Handler) serveRun(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// requestedObject returns the object that the parameters kind and key name, and at least one controller that is responsible for it.
+// requestedObject parses the "kind" and "key" parameters of r. It returns the controllers that are
+// responsible for that object, and the object's key. If the error is nil, there is at least one
+// controller.
 func (h *Handler) requestedObject(r *http.Request) (controllerViews, cache.ObjectName, error) {
 	key, err := cache.ParseObjectName(r.FormValue("key"))
 	if err != nil || key.Name == "" {
@@ -151,10 +162,12 @@ func (h *Handler) requestedObject(r *http.Request) (controllerViews, cache.Objec
 	return controllers.responsibleFor(key), key, nil
 }
 
-// rejectCrossSite rejects requests from other web pages, except for a link to the page. Against DNS rebinding, it accepts only
-// localhost and IP addresses as the host.
+// rejectCrossSite wraps next with a handler that rejects requests that other websites send through
+// the user's browser. Other websites can still link to the page at "/". To prevent DNS rebinding,
+// the Host header must be localhost or an IP address.
 func rejectCrossSite(next http.Handler) http.Handler {
-	next = http.NewCrossOriginProtection().Handler(next) // that allows every GET, so the rest is checked here
+	// CrossOriginProtection allows every GET request, so the handler below checks those requests.
+	next = http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, site := (&url.URL{Host: r.Host}).Hostname(), r.Header.Get("Sec-Fetch-Site")
 		switch {
@@ -168,17 +181,18 @@ func rejectCrossSite(next http.Handler) http.Handler {
 	})
 }
 
-// respond writes the text of body, or JSON if that is requested.
+// respond writes body to w as plain text, or as JSON if the request's "format" parameter or Accept
+// header asks for JSON.
 func respond(w http.ResponseWriter, r *http.Request, body fmt.Stringer) {
 	if strings.Contains(cmp.Or(r.FormValue("format"), r.Header.Get("Accept")), "json") {
 		respondJSON(w, body)
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = io.WriteString(w, body.String()) // it fails only if the client has gone
+	_, _ = io.WriteString(w, body.String()) // fails only if the client disconnected
 }
 
 func respondJSON(w http.ResponseWriter, body any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(body) // it fails only if the client has gone
+	_ = json.NewEncoder(w).Encode(body) // fails only if the client disconnected
 }

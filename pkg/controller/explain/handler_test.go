@@ -94,7 +94,7 @@ func TestRequestsFromOtherSitesAreRejected(t *testing.T) {
 	}
 }
 
-// pageData has the fields of /debug/pipeline that the tests read.
+// pageData holds the fields of /debug/pipeline that the tests read.
 type pageData struct {
 	Kind     string
 	Verdicts map[verdict]int

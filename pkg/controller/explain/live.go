@@ -21,12 +21,15 @@ import (
 )
 
 const (
-	liveTimeout    = 5 * time.Second // for all live checks of one object together
-	catchUpTimeout = 2 * time.Second // for a watch to deliver what the API server has
+	// liveTimeout limits the total duration of queryLive for one object.
+	liveTimeout = 5 * time.Second
+	// catchUpTimeout is how long to wait for the cache to catch up with the API server.
+	catchUpTimeout = 2 * time.Second
 )
 
-// queryLive asks the API server what the process cannot know: whether an object is outside its selectors, whether the
-// cache has missed a change, and the state of its pods. The diagnosis is zero if none of that applies.
+// queryLive reads an object from the API server to find problems that the cache cannot show. It
+// checks whether the informer's selectors exclude the object, whether the cache missed a change,
+// and whether the object's pods have problems. It returns the zero diagnosis if it finds nothing.
 func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (diagnosis, error) {
 	primary := v.primaryInformer(key.Namespace)
 	if primary == nil {
@@ -51,7 +54,9 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	if slices.Contains(unmatched, informer.ShardLabel) {
 		return v.queryShard(ctx, live)
 	}
-	hasOtherSelector := options.FieldSelector != "" || options.ShardSelector != "" // which are not evaluated here
+	// Field selectors and shard selectors are not evaluated here. If such a selector is set and the
+	// object is not cached, assume that the selector excludes the object.
+	hasOtherSelector := options.FieldSelector != "" || options.ShardSelector != ""
 	if len(unmatched) > 0 || hasOtherSelector && v.object(key) == nil {
 		return diagnosis{Verdict: unknown, Stage: atCache, Why: "it exists, but this controller selects only some objects",
 			Do: fmt.Sprintf("Compare it with the label selector %q and the field selector %q.",
@@ -66,7 +71,9 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	return diagnosis{}, nil
 }
 
-// describeGetError rewords the error of reading the object. It names the cluster if that is not the process's own.
+// describeGetError makes the error of a GET request for an object easier to understand. It replaces
+// a timeout with a warning that the explanation might be out of date. If the object is in another
+// cluster, it adds the name of that cluster.
 func (v *controllerView) describeGetError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no response within %s, so all of the above may be out of date", liveTimeout)
@@ -77,9 +84,10 @@ func (v *controllerView) describeGetError(err error) error {
 	return err
 }
 
-// unmatchedLabels returns the keys of those requirements of a label selector that an object does not meet.
+// unmatchedLabels returns the label keys for which o does not satisfy the label selector. The
+// result is empty if o matches the selector.
 func unmatchedLabels(selector string, o metav1.Object) (keys []string) {
-	requirements, _ := labels.ParseToRequirements(selector) // the informer has validated it
+	requirements, _ := labels.ParseToRequirements(selector) // already validated by the informer
 	for _, r := range requirements {
 		if !r.Matches(labels.Set(o.GetLabels())) {
 			keys = append(keys, r.Key())
@@ -88,7 +96,9 @@ func unmatchedLabels(selector string, o metav1.Object) (keys []string) {
 	return keys
 }
 
-// queryShard explains an object of another shard. The diagnosis is valid even if that shard's Lease cannot be read.
+// queryShard diagnoses an object that belongs to a different shard than this process. If possible,
+// it reads that shard's leader election Lease to find out whether the shard is running. If reading
+// the Lease fails, queryShard returns a less specific diagnosis together with the error.
 func (v *controllerView) queryShard(ctx context.Context, live metav1.Object) (diagnosis, error) {
 	shard, isLabeled := live.GetLabels()[informer.ShardLabel]
 	if isLabeled && shard == "" {
@@ -117,7 +127,8 @@ func (v *controllerView) queryShard(ctx context.Context, live metav1.Object) (di
 	return d, nil
 }
 
-// queryHolder returns who holds a Lease, or "" if it does not exist, was released or has expired.
+// queryHolder reads a Lease from the API server and returns the identity of its holder. It returns
+// "" if the Lease does not exist, was released or has expired.
 func queryHolder(ctx context.Context, kube kubernetes.Interface, key cache.ObjectName) (string, error) {
 	lease, err := kube.CoordinationV1().Leases(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -133,12 +144,14 @@ func queryHolder(ctx context.Context, kube kubernetes.Interface, key cache.Objec
 	return record.HolderIdentity, nil
 }
 
-// awaitVersion waits until the cache has at least that resourceVersion of an object, where "" means deleted. If that
-// takes too long, it starts a consistency check and returns a diagnosis.
+// awaitVersion waits until the cached object has the given resourceVersion or a newer one. If
+// version is "", it waits until the object is absent from the cache. It returns the zero diagnosis
+// if the cache catches up within catchUpTimeout. Otherwise, it starts a consistency check of each
+// informer and reports that the cache is stale.
 func (v *controllerView) awaitVersion(ctx context.Context, key cache.ObjectName, version string) diagnosis {
 	caughtUp := func(context.Context) (bool, error) {
 		cached := versionOf(v.object(key))
-		order, err := resourceversion.CompareResourceVersion(cached, version) // fails if one is ""
+		order, err := resourceversion.CompareResourceVersion(cached, version) // fails for ""
 		return cached == version || err == nil && order > 0, nil
 	}
 	if wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, catchUpTimeout, true, caughtUp) == nil {

@@ -9,29 +9,30 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
-// How much the page lists.
+// These constants limit how many objects and reconcile outcomes are sent to the web page.
 const (
 	maxListedObjects  = 100
 	maxListedOutcomes = 20
 )
 
-// pipeline is all that the page shows of one controller. page.html reads the fields by these names.
+// pipeline is the response of /debug/pipeline. It holds the data that the web page shows for one
+// controller. The script in page.html depends on the field names.
 type pipeline struct {
-	Kind, Name string // of the resource and of the controller
+	Kind, Name string // the resource, and the name of the controller
 	Now        time.Time
 	Standby    diagnosis
 	Watches    []watchStatus
 	Others     []watchStatus
-	Queues     queueSummaries // of all controllers
+	Queues     queueSummaries // the queues of all controllers
 	Recent     []controller.Outcome
-	Verdicts   map[verdict]int // counts all objects, whatever the filter
-	Objects    []diagnosis     // the worst that match the filter
+	Verdicts   map[verdict]int // the number of objects with each verdict, ignoring the filter
+	Objects    []diagnosis     // the most severe diagnoses that match the filter
 }
 
-// filter selects the objects that the page lists. Its zero value selects all.
+// filter selects the objects that the web page lists. The zero value selects all objects.
 type filter struct {
 	verdict verdict
-	text    string // in lower case; a part of the key or of the cause
+	text    string // a lowercase substring to find in the key or the cause
 }
 
 func (f filter) matches(d diagnosis) bool {
@@ -58,9 +59,12 @@ func (v *controllerView) pipeline(f filter, queues queueSummaries) pipeline {
 	}
 }
 
-// diagnoseAll counts the verdicts of all cached objects, and returns the worst of those that match a filter. It sends no request.
+// diagnoseAll diagnoses every cached object without sending requests to the API server. verdicts
+// counts the objects that have each verdict, regardless of f. listed holds the most severe
+// diagnoses that match f, up to maxListedObjects.
 func (v *controllerView) diagnoseAll(s *snapshot, f filter) (verdicts map[verdict]int, listed []diagnosis) {
-	verdicts, listed = map[verdict]int{}, []diagnosis{} // not nil, which would be null in JSON
+	// Avoid nil, which would be encoded as null in JSON.
+	verdicts, listed = map[verdict]int{}, []diagnosis{}
 	for _, o := range v.objects() {
 		key := cache.MetaObjectToName(o)
 		d := s.diagnose(key, o, v.rememberedLive(key, o))
@@ -68,7 +72,8 @@ func (v *controllerView) diagnoseAll(s *snapshot, f filter) (verdicts map[verdic
 		if f.matches(d) {
 			listed = append(listed, d)
 		}
-		if len(listed) == 5*maxListedObjects { // sorting in batches is much cheaper than sorting all at the end
+		// Sorting and truncating in batches is much cheaper than sorting all objects at the end.
+		if len(listed) == 5*maxListedObjects {
 			listed = mostSevere(listed, maxListedObjects)
 		}
 	}

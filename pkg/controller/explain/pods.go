@@ -14,10 +14,15 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
-// queryPods examines the pods of an object whose status has that verdict. Recent restarts and evictions add a step and advice, but
-// no Stage: they do not change the verdict.
+// queryPods looks for problems in the pods that the status.selector of the object live selects. v
+// is the verdict that was derived from the object's status. Unless v is converged, queryPods looks
+// for a pod that is not ready.
+//
+// Recent restarts and evictions add a warning and advice to the diagnosis. They do not set its
+// Stage, so they do not change the verdict.
 func queryPods(ctx context.Context, kube kubernetes.Interface, live *unstructured.Unstructured, v verdict) (d diagnosis, err error) {
-	selector, _, _ := unstructured.NestedString(live.Object, "status", "selector") // empty unless it is a string
+	// selector is empty if the field is missing or is not a string.
+	selector, _, _ := unstructured.NestedString(live.Object, "status", "selector")
 	if selector == "" {
 		return diagnosis{}, nil
 	}
@@ -35,8 +40,12 @@ func queryPods(ctx context.Context, kube kubernetes.Interface, live *unstructure
 	return d, err
 }
 
-// findUnreadyPod prefers a pod that is failing. If the pod may still become ready by itself, the diagnosis has no Verdict, and that
-// of the status applies. What the container runtime says can be long, so it is only in the step.
+// findUnreadyPod returns a diagnosis for one pod that matches selector and is not ready, or the
+// zero diagnosis if there is no such pod. It prefers a pod that is failing, which results in the
+// verdict blocked. If the pod might still become ready, Verdict is empty, and the caller uses the
+// verdict from the object's status.
+//
+// The container runtime's message can be long, so it appears only in Steps and not in the cause.
 func findUnreadyPod(ctx context.Context, pods coreclient.PodInterface, selector string) (diagnosis, error) {
 	problems, err := podstatus.Problems(ctx, pods, selector)
 	if len(problems) == 0 {
@@ -51,7 +60,9 @@ func findUnreadyPod(ctx context.Context, pods coreclient.PodInterface, selector 
 	return d, nil
 }
 
-// describeDisruptions has a line for each of the latest. Only the first has its Detail, which the others usually repeat.
+// describeDisruptions describes the most recent pod restarts and evictions, one per line. The slice
+// must not be empty. Only the first line includes the Detail field, because the details of the
+// other lines are usually the same.
 func describeDisruptions(all []podstatus.Problem) string {
 	lines := []string{age(all[0].Since) + " ago, " + status.Sanitize(all[0].String())}
 	for _, p := range all[1:min(len(all), maxDisruptions)] {

@@ -14,21 +14,24 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/status"
 )
 
-// maxListedKeys is how many keys of each group a summary lists.
+// maxListedKeys is the maximum number of keys that a queueSummary lists for each priority or state.
 const maxListedKeys = 20
 
-// queueSummary summarizes a work queue. It groups queued keys by priority, and the others by state.
+// queueSummary describes one controller's work queue in the response of /debug/queue. It counts the
+// keys in groups. Keys that are waiting for a worker are grouped by priority, and all other keys
+// are grouped by state, such as Processing or Delayed.
 type queueSummary struct {
-	Kind, Name string // of the resource and of the controller
+	Kind, Name string // the resource, and the name of the controller
 	Workers    int
-	Count      map[string]int // by group
+	Count      map[string]int // the number of keys in each group
 	Entries    []controller.Entry
 	Usage      workerUsage
 }
 
 type queueSummaries []queueSummary
 
-// summarizeQueues summarizes the keys of a namespace and the cluster-scoped ones, or all keys if namespace is "".
+// summarizeQueues returns a summary of each controller's work queue. If namespace is not empty, the
+// summaries include only the keys in that namespace and the cluster-scoped keys.
 func (all controllerViews) summarizeQueues(namespace string) (qs queueSummaries) {
 	isShown := func(key cache.ObjectName) bool {
 		return namespace == "" || key.Namespace == "" || key.Namespace == namespace
@@ -60,7 +63,8 @@ func (v *controllerView) summarizeQueue(isShown func(cache.ObjectName) bool) que
 	return q
 }
 
-// String has, for each queue, a line of counts, a table of keys and who has used the workers.
+// String formats the summaries for a terminal. For each queue, it prints a line with the number of
+// keys, a table of the keys, and a table of the recent worker time.
 func (all queueSummaries) String() string {
 	var text strings.Builder
 	for _, q := range all {
@@ -90,12 +94,17 @@ func (q queueSummary) keyTable() string {
 	return text.String()
 }
 
-// competitors are the keys with which a queued key competes for the workers.
+// competitors describes the other keys in a work queue that compete with one waiting key for the
+// workers.
 type competitors struct {
-	running         []controller.Entry
-	ahead           int                         // queued earlier, with the same priority and namespace
-	otherNamespaces sets.Set[string]            // that have keys queued with the same priority
-	otherPriorities map[controller.Priority]int // how many keys each has queued
+	// running holds the keys that the workers are processing now.
+	running []controller.Entry
+	// ahead counts the keys with the same priority and namespace that were queued earlier.
+	ahead int
+	// otherNamespaces holds the other namespaces that have queued keys with the same priority.
+	otherNamespaces sets.Set[string]
+	// otherPriorities counts the queued keys for each of the other priorities.
+	otherPriorities map[controller.Priority]int
 }
 
 func (s *snapshot) competitorsOf(own controller.Entry) competitors {
@@ -119,7 +128,9 @@ func (s *snapshot) competitorsOf(own controller.Entry) competitors {
 	return c
 }
 
-// queueStep says where a key is in the queue, and for a queued one what it is waiting behind.
+// queueStep describes the state of key in the work queue. If the key is waiting for a worker, the
+// text also says which other keys are waiting and which keys occupy the workers. shares holds each
+// priority's share of the worker time.
 func (s *snapshot) queueStep(key cache.ObjectName, recent []controller.Outcome, shares map[controller.Priority]int) string {
 	own := s.entries[key]
 	if own.State != controller.Queued {
@@ -149,7 +160,8 @@ func (s *snapshot) queueStep(key cache.ObjectName, recent []controller.Outcome, 
 	return strings.Join(lines, "\n")
 }
 
-// describeRunning names the three keys that have been running longest.
+// describeRunning lists the keys of the three longest-running reconciles with their durations,
+// followed by the number of remaining reconciles. It sorts running in place.
 func describeRunning(running []controller.Entry) string {
 	slices.SortFunc(running, func(a, b controller.Entry) int { return a.Since.Compare(b.Since) })
 	var names []string
@@ -162,7 +174,7 @@ func describeRunning(running []controller.Entry) string {
 	return strings.Join(names, ", ")
 }
 
-// pluralize returns "1 key" or "2 keys".
+// pluralize returns n followed by noun in the singular or plural, such as "1 key" or "2 keys".
 func pluralize(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun

@@ -16,7 +16,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
-// work runs one successful reconcile of a key that takes some time. No other key may be queued.
+// work runs one successful reconcile of a key. The reconcile lasts for the given duration. The queue
+// must be empty.
 func (f *fixture) work(t *testing.T, namespace, name string, takes time.Duration) {
 	f.queue.Add(cache.NewObjectName(namespace, name))
 	f.queue.ProcessNextItem(t.Context(), func(context.Context, cache.ObjectName) (controller.Result, error) {
@@ -25,7 +26,7 @@ func (f *fixture) work(t *testing.T, namespace, name string, takes time.Duration
 	})
 }
 
-// occupyWorker starts a reconcile that does not end. No other key may be queued.
+// occupyWorker starts a reconcile that never ends. The queue must be empty.
 func (f *fixture) occupyWorker(namespace, name string) {
 	f.queue.Add(cache.NewObjectName(namespace, name))
 	f.queue.Get()
@@ -69,8 +70,8 @@ key        prod/web   20%  1m0s
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := start(t, setup{})
-				f.work(t, "old", "ended", time.Minute)     // before the period
-				f.work(t, "batch", "began", 4*time.Minute) // likewise
+				f.work(t, "old", "ended", time.Minute)     // ends before the period
+				f.work(t, "batch", "began", 4*time.Minute) // starts before the period
 				f.work(t, "prod", "web", 20*time.Second)
 				f.work(t, "prod", "web", 40*time.Second)
 				f.occupyWorker("batch", "running")

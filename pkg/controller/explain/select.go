@@ -8,11 +8,12 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// controllerViews are controllers, in the order in which they were added.
+// controllerViews is a list of controllers, in the order in which they were added to the Handler.
 type controllerViews []*controllerView
 
-// ofKind returns the controllers that the parameter kind of a request means: at least one, or an error. kind is the name of a
-// controller, a resource, or the singular or a prefix of a resource. If it is empty, it means the first controller.
+// ofKind returns the controllers that match the "kind" parameter of a request. kind can be the name
+// of a controller, a resource ("pods"), or the singular or a prefix of a resource ("pod"). An empty
+// kind selects the first controller. ofKind returns an error if no controller matches.
 func (all controllerViews) ofKind(kind string) (controllerViews, error) {
 	if named := all.where(func(v *controllerView) bool { return kind == "" || kind == v.Queue.Name }); len(named) > 0 {
 		return named[:1], nil
@@ -28,10 +29,11 @@ func (all controllerViews) ofKind(kind string) (controllerViews, error) {
 	return all.where(func(v *controllerView) bool { return v.name() == closest.name() }), nil
 }
 
-// closestTo returns a controller whose resource is kind, or else the one with the shortest resource that begins with it, so that
-// pod means pods and not podtemplates. It returns nil if there is none.
+// closestTo returns the controller whose resource name best matches kind, or nil if none matches.
+// An exact match is preferred. Otherwise, it chooses the shortest resource name that starts with
+// kind, so that "pod" matches "pods" rather than "podtemplates".
 func (all controllerViews) closestTo(kind string) *controllerView {
-	prefix := strings.TrimSuffix(strings.ToLower(kind), "y") // so that proxy finds proxies
+	prefix := strings.TrimSuffix(strings.ToLower(kind), "y") // so that "proxy" matches "proxies"
 	var closest *controllerView
 	for _, v := range all {
 		if v.name() == kind {
@@ -44,8 +46,9 @@ func (all controllerViews) closestTo(kind string) *controllerView {
 	return closest
 }
 
-// responsibleFor returns the controllers that cache an object. If none does, it returns the one that can best say why: the first
-// that watches the namespace, or else the first of all.
+// responsibleFor returns the controllers whose caches contain the object with the given key. If the
+// object is not cached, it returns a single controller that can explain why. That is the first
+// controller that watches the object's namespace, or else the first controller in the list.
 func (all controllerViews) responsibleFor(key cache.ObjectName) controllerViews {
 	if caching := all.where(func(v *controllerView) bool { return v.object(key) != nil }); len(caching) > 0 {
 		return caching

@@ -11,26 +11,36 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// snapshot is the state of a controller at one moment, without its objects.
+// snapshot is a copy of the state of a controller's leader election, informers and work queue at
+// one point in time. It does not contain the cached objects.
 type snapshot struct {
 	resource string
 	cluster  string
-	external bool // the keys name something outside Kubernetes, so there is no primary informer
+	// external is true if the queue's keys refer to something outside Kubernetes. Such a controller
+	// has no primary informer.
+	external bool
 
-	standby      diagnosis     // zero if this process is the leader
-	watches      []watchStatus // of the informers that the controller requires
-	otherWatches []watchStatus // of the process's other informers, if they are stale or of another cluster
+	// standby is the diagnosis of every object while this process is not the leader. It is the zero
+	// value on the leader.
+	standby diagnosis
+	// watches describes the informers that the controller requires.
+	watches []watchStatus
+	// otherWatches describes the other informers in the process. It includes only informers that
+	// are stale or that watch another cluster.
+	otherWatches []watchStatus
 	entries      map[cache.ObjectName]controller.Entry
 }
 
-// watchStatus is the status of one informer.
+// watchStatus holds the status of one informer.
 type watchStatus struct {
 	informer.Status
-	affects func(namespace string) bool // whether the objects of a namespace need this informer
+	// affects reports whether the objects in a namespace depend on this informer.
+	affects func(namespace string) bool
 }
 
-// location returns a suffix such as " in namespace system in cluster west". It leaves out an object's own namespace, and the
-// process's own cluster.
+// location returns a message suffix that says where the informer watches, such as " in namespace
+// system in cluster west". It omits the namespace if it equals the given namespace, and omits the
+// cluster if it is the local cluster.
 func (w watchStatus) location(namespace string) string {
 	var location string
 	if w.Namespace != "" && w.Namespace != namespace {
@@ -67,7 +77,9 @@ func (v *controllerView) snapshot() *snapshot {
 	return s
 }
 
-// diagnoseStandby returns the diagnosis of all objects while this process is not the leader, and otherwise zero.
+// diagnoseStandby returns a diagnosis that says that this process is not the leader, and names the
+// leader if there is one. It returns the zero diagnosis if this process is the leader or does not
+// use leader election.
 func diagnoseStandby(leader *leaderelection.LeaderElector) diagnosis {
 	if leader == nil || leader.IsLeader() {
 		return diagnosis{}

@@ -16,25 +16,31 @@ import (
 )
 
 const (
-	usagePeriod  = 5 * time.Minute // how far usage looks back at most
-	topConsumers = 5               // how many namespaces and keys it names
+	usagePeriod  = 5 * time.Minute // the longest period that a workerUsage covers
+	topConsumers = 5               // how many namespaces and keys a workerUsage lists
 )
 
-// workerUsage says who has used the workers lately.
+// workerUsage reports which namespaces and keys recently used the most time on a controller's
+// workers.
 type workerUsage struct {
-	Period           time.Duration // that ends now
-	Total            time.Duration // of all keys, also those that are not shown
-	Namespaces, Keys []consumer    // the largest first
+	Period           time.Duration // the length of the measured period, which ends now
+	Total            time.Duration // the worker time of all keys, including unlisted keys
+	Namespaces, Keys []consumer    // sorted by time, largest first
 }
 
+// consumer holds the worker time that one namespace or one key used.
 type consumer struct {
 	Name    string
 	Time    time.Duration
-	Percent int // of Total
+	Percent int // Time as a percentage of workerUsage.Total
 }
 
-// recentUsage adds up the finished and the running reconciles. The queue keeps a limited number of outcomes, so the period
-// begins no earlier than the oldest of them ended: what ran before that is not known.
+// recentUsage adds up the time that finished and running reconciles took during the last
+// usagePeriod, by namespace and by key. Keys for which isShown returns false count only toward the
+// total.
+//
+// The queue keeps a limited number of outcomes. If that history is full, the period starts no
+// earlier than the end of the oldest outcome, because earlier reconciles are unknown.
 func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShown func(cache.ObjectName) bool) workerUsage {
 	now := time.Now()
 	u := workerUsage{Period: usagePeriod}
@@ -59,7 +65,8 @@ func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShow
 		add(o.Key, o.StartTime, o.Duration)
 	}
 	for _, e := range entries {
-		if e.State == controller.Processing && e.Last.StartTime.Before(e.Since) { // or else it is among the outcomes already
+		// Skip a reconcile that has just finished, because it is already among the outcomes.
+		if e.State == controller.Processing && e.Last.StartTime.Before(e.Since) {
 			add(e.Key, e.Since, now.Sub(e.Since))
 		}
 	}
@@ -79,7 +86,7 @@ func largestConsumers(times map[string]time.Duration, total time.Duration) (cons
 	return consumers
 }
 
-// String returns a table, or "" if nothing has run.
+// String formats the worker time as a table. It returns "" if no reconcile ran during the period.
 func (u workerUsage) String() string {
 	if u.Total == 0 {
 		return ""
@@ -97,7 +104,8 @@ func (u workerUsage) String() string {
 	return text.String()
 }
 
-// round keeps milliseconds only below 10 seconds.
+// round rounds d for display: to milliseconds if d is less than 10 seconds, and to seconds
+// otherwise.
 func round(d time.Duration) time.Duration {
 	if d < 10*time.Second {
 		return d.Round(time.Millisecond)
