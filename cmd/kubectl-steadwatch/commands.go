@@ -20,7 +20,7 @@ func (p *plugin) explain(ctx context.Context, args []string) (exitCode int, errs
 		return exitUnknown, err
 	}
 	if len(objects) == 0 {
-		return exitUnknown, errors.New("no objects found: check the namespace (-n, -A)")
+		return exitUnknown, errors.New("no objects found: select a namespace with -n, or all namespaces with -A")
 	}
 	// If no leader is found, the query for each object fails below. The text output then shows the
 	// object's Ready condition instead of an explanation.
@@ -69,7 +69,7 @@ func describeStatus(o object) string {
 		state = "Ready"
 	}
 	if ready.ObservedGeneration != 0 && ready.ObservedGeneration < o.Metadata.Generation {
-		state = "outdated status, before the latest change it was " + state
+		state = "the status is outdated. Before the latest change, the object was " + state
 	}
 	return controlCharacters.ReplaceAllString(state+": "+cmp.Or(ready.Message, ready.Reason), "?")
 }
@@ -122,7 +122,7 @@ func (p *plugin) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("http://%s (until Ctrl-C)\n", address)
+	fmt.Printf("http://%s (press Ctrl-C to stop)\n", address)
 	p.leaders.wait()
 	return nil
 }

@@ -9,7 +9,9 @@ func TestStatusIsDescribedByTheMessageOfReady(t *testing.T) {
 		"not Ready: Starting":               {Type: "Ready", Status: "Unknown", Reason: "Starting"},
 		"its status has no Ready condition": {Type: "Degraded", Status: "True"},
 
-		"outdated status, before the latest change it was Ready: ok": {Type: "Ready", Status: "True", Message: "ok", ObservedGeneration: 1},
+		"the status is outdated. Before the latest change, the object was Ready: ok": {
+			Type: "Ready", Status: "True", Message: "ok", ObservedGeneration: 1,
+		},
 	} {
 		var o object
 		o.Metadata.Generation, o.Status.Conditions = 2, []condition{{Type: "Progressing", Status: "False"}, ready}

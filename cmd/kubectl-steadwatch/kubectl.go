@@ -84,7 +84,7 @@ func (k *kubectl) resourceOf(ctx context.Context, o object) (group, resource str
 			return group, r.Name, nil
 		}
 	}
-	return "", "", errors.Join(fmt.Errorf("cannot discover %s at %s", o.Kind, uri), err)
+	return "", "", errors.Join(fmt.Errorf("cannot find the kind %s in the API discovery at %s", o.Kind, uri), err)
 }
 
 // discover returns the resources of the group version at uri, such as "/apis/apps/v1". It caches

@@ -38,8 +38,8 @@ func findLeases(ctx context.Context, k *kubectl, filter string) ([]object, error
 		// controller.
 		return findLeases(ctx, k, "steadwatch-system")
 	case err != nil && strings.Contains(err.Error(), "Forbidden"):
-		return nil, fmt.Errorf("you need the permissions to list leases, get pods and create pods/portforward in the controller's "+
-			"namespace, %s. Without them, use kubectl describe, which shows the object's status and Events: %w", namespace, err)
+		return nil, fmt.Errorf("you need permission to list leases, get pods and create pods/portforward in the controller's "+
+			"namespace %s. Alternatively, use kubectl describe to see the object's status and Events: %w", namespace, err)
 	case err != nil:
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func findLeases(ctx context.Context, k *kubectl, filter string) ([]object, error
 		return name != "" && name != lease.Metadata.Name || !hasHolderPod(ctx, k, lease)
 	})
 	if len(leases) == 0 {
-		return nil, errors.New("no leader found: check that the controller is running, and --lease")
+		return nil, errors.New("no leader found: check that the controller is running, and that --lease (if set) names its Lease")
 	}
 	return leases, nil
 }

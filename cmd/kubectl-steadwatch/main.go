@@ -62,11 +62,11 @@ func parseFlags() options {
 	flags := pflag.NewFlagSet("kubectl-steadwatch", pflag.ExitOnError)
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "the namespace of the objects")
 	flags.BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "include objects in all namespaces")
-	flags.StringVarP(&o.format, "output", "o", "text", "text, or json for one document per object or leader")
+	flags.StringVarP(&o.format, "output", "o", "text", "output format: text or json (one document per object or leader)")
 	flags.StringVar(&o.lease, "lease", os.Getenv("STEADWATCH_NAMESPACE"), "NAMESPACE[/NAME] of the leader's Lease")
 	for _, name := range []string{"kubeconfig", "context", "cluster", "user", "as", "as-group", "as-uid", "request-timeout",
 		"server", "token", "certificate-authority", "client-certificate", "client-key", "tls-server-name"} {
-		flags.Func(name, "as for kubectl", func(value string) error {
+		flags.Func(name, "passed to kubectl", func(value string) error {
 			o.kubectlFlags = append(o.kubectlFlags, "--"+name+"="+value)
 			return nil
 		})
@@ -101,5 +101,5 @@ func (p *plugin) run(ctx context.Context) (exitCode int, err error) {
 	case len(p.args) == 1 && p.args[0] == "open":
 		return exitOK, p.open(ctx)
 	}
-	return exitUnknown, errors.New("want explain TYPE[/NAME], queue or open: see --help")
+	return exitUnknown, errors.New("the command must be 'explain TYPE[/NAME]', 'queue' or 'open': see --help")
 }

@@ -41,7 +41,7 @@ func TestKubectl(t *testing.T) {
 		})
 	}
 	expect("--help", 0, "kubectl steadwatch explain webapp/payments -n prod")
-	expect("explain", 2, "want explain TYPE[/NAME]")
+	expect("explain", 2, "the command must be 'explain TYPE[/NAME]'")
 	expect("queue -o yaml", 2, "--output=yaml: want text or json")
 	expect("queue --context elsewhere", 2, "elsewhere")
 	expect("queue", 2, "no leader found")
@@ -73,7 +73,7 @@ func TestKubectl(t *testing.T) {
 	f.Must(f.ControlPlane.Apply(t.Context(), fmt.Appendf(nil, pluginRBAC, f.Namespace)))
 	expect("explain webapp/web -n NS --lease NS --as oncall", 0, "converged: ")
 	expect("queue --as oncall", 2, `in the namespace "steadwatch-system"`)
-	expect("explain webapp/web -n NS --as oncall", 2, "you need the permissions to list leases")
+	expect("explain webapp/web -n NS --as oncall", 2, "you need permission to list leases")
 	expect("explain webapp/sharded -n NS --as oncall", 2, `not Ready: ConfigMap "settings" does not exist`)
 
 	// Helm removes a shard's permissions together with its pod, so its Lease is not released.
