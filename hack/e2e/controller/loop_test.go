@@ -319,7 +319,7 @@ func TestServiceOfWebAppKeepsBeingDeleted(t *testing.T) {
 	metrics := "http://" + p.MetricsAddress + "/metrics"
 
 	loop, trigger := "hot loop: Service "+f.Namespace+"/web keeps being deleted", "Service "+f.Namespace+"/web deleted"
-	f.WaitForResponse(explanation, "blocked: "+loop, trigger, "→ The controller itself may be deleting it", "DisableLoopDetection")
+	f.WaitForResponse(explanation, "blocked: "+loop, trigger, "→ The controller itself may be deleting that object", "DisableLoopDetection")
 	f.WaitForResponse(metrics, `steadwatch_failing_objects{controller="webapp"} 1`, `controller="webapp",result="loop"`)
 	poll.Eventually(t, "the log", func() error { return e2e.Contains(p.Log(), loop, trigger, `result="loop"`, "delaying it") })
 

@@ -84,7 +84,7 @@ func waitForExplanation(f *e2e.Fixture, debug http.Handler, kind string, want ..
 
 // Last lines of explanations.
 const (
-	fixTheCause = "→ Create or correct what the message names, or change the object's spec. The controller then continues by itself."
+	fixTheCause = "→ Fix the problem that the message describes, or change the object's spec. The controller then continues automatically."
 	giveItTime  = "→ Give it time."
 )
 
@@ -219,8 +219,8 @@ func TestExplainWhoMayAsk(t *testing.T) {
 		{"GET", "http://localhost:8082/debug/pprof/cmdline", "", 200, "explain.test"},
 		{"POST", "http://localhost:8082/debug/run", "Sec-Fetch-Site: same-origin", 404, `/web": there is no such object`},
 
-		{"GET", "http://rebound.example:8082/", "", 403, "ask for localhost or an IP address"},
-		{"GET", "http://rebound.example:8082/debug/pprof/heap", "", 403, "ask for localhost or an IP address"},
+		{"GET", "http://rebound.example:8082/", "", 403, "must be localhost or an IP address"},
+		{"GET", "http://rebound.example:8082/debug/pprof/heap", "", 403, "must be localhost or an IP address"},
 		{"GET", "http://localhost:8082/debug/explain", "Sec-Fetch-Site: cross-site", 403, ""},
 		{"GET", "http://localhost:8082/debug/pprof/heap", "Sec-Fetch-Site: same-site", 403, ""},
 		{"POST", "http://localhost:8082/debug/run", "Sec-Fetch-Site: cross-site", 403, ""},

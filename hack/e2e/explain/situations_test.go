@@ -97,7 +97,7 @@ func TestSituations(t *testing.T) {
 			arrange: deleteWhatIsHeld,
 			want: []string{
 				"blocked: deleted, but held by the finalizer example.com/backup\n",
-				"→ The controller that set it has to remove it. Find out why it does not.",
+				"→ The controller that added the finalizer must remove it. Check why that controller has not done so.",
 			},
 		},
 		"rollout stuck": {
@@ -118,7 +118,7 @@ func TestSituations(t *testing.T) {
 			want: []string{
 				"broken: the cache of ",
 				": no route to host\n",
-				"→ Fix the connection or the permission. The controller then continues by itself.",
+				"→ Fix the controller's API server connection or permissions. The controller then continues automatically.",
 			},
 		},
 		"no Gateway API": {

@@ -56,5 +56,5 @@ func TestStatusAndExplainOfANode(t *testing.T) {
 	f.WaitForResponse(explanation, "blocked: NoDisk")
 
 	update(func(n *corev1.Node) { n.Labels = nil })
-	f.WaitForResponse(explanation, "unknown: it exists, but this controller selects only some objects")
+	f.WaitForResponse(explanation, "unknown: the object exists, but does not match this controller's selectors")
 }

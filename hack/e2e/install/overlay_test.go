@@ -44,7 +44,8 @@ func TestShardOverlay(t *testing.T) {
 	f.ApplyWebApp("typo", "steadwatch.tejo.dev/shard: bleu", "")
 	f.WaitForResponse(explanation+"/typo", `blocked: it belongs to shard "bleu", which is not running`)
 	f.ApplyWebApp("empty", `steadwatch.tejo.dev/shard: ""`, "")
-	f.WaitForResponse(explanation+"/empty", "blocked: no shard selects the empty label")
+	f.WaitForResponse(explanation+"/empty",
+		"blocked: no shard selects the object, because the label steadwatch.tejo.dev/shard is empty")
 
 	expectNothingForbidden(f, p, e2e.HTTPGet("http://"+p.MetricsAddress+"/metrics"))
 }

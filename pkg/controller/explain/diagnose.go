@@ -81,7 +81,7 @@ func defaultAdvice(v verdict) string {
 	case broken:
 		return "See the controller's log."
 	case blocked:
-		return "Create or correct what the message names, or change the object's spec. The controller then continues by itself."
+		return "Fix the problem that the message describes, or change the object's spec. The controller then continues automatically."
 	case retrying:
 		return "The controller retries with backoff. If the error persists, fix its cause."
 	case progressing:
@@ -155,10 +155,10 @@ func (w watchStatus) describeError(namespace string) string {
 // the leader loses its Lease if the local API server hangs.
 func (w watchStatus) advice() string {
 	if w.Cluster == "" {
-		return "Fix the connection or the permission. The controller then continues by itself."
+		return "Fix the controller's API server connection or permissions. The controller then continues automatically."
 	}
-	return "Check that the API server of cluster " + w.Cluster + " responds, and accepts the controller's credentials. " +
-		"While it does not, no change arrives from it, not even by a relist."
+	return "Check that the API server of cluster " + w.Cluster + " responds and accepts the controller's credentials. " +
+		"Until then, the controller receives no changes from that cluster, even if it relists."
 }
 
 // diagnoseWatches checks the informers that the object with the given key depends on. It reports a
@@ -167,7 +167,7 @@ func (w watchStatus) advice() string {
 func (s *snapshot) diagnoseWatches(key cache.ObjectName) diagnosis {
 	if key.Namespace != "" && !s.external && !s.watchesNamespace(key.Namespace) {
 		return diagnosis{Verdict: unknown, Stage: atWatch, Why: "this controller does not watch namespace " + key.Namespace,
-			Do: "Ask the controller of that namespace."}
+			Do: "Ask the controller that watches that namespace."}
 	}
 	for _, w := range s.watches {
 		if !w.affects(key.Namespace) {
@@ -177,7 +177,7 @@ func (s *snapshot) diagnoseWatches(key cache.ObjectName) diagnosis {
 			return diagnosis{Verdict: broken, Stage: atWatch, Why: w.describeError(key.Namespace), Do: w.advice()}
 		}
 		if s.isOfPrimaryResource(w) && w.Failed[key] != "" {
-			return diagnosis{Verdict: broken, Stage: atCache, Why: "its changes may not be enqueued: " + w.Failed[key]}
+			return diagnosis{Verdict: broken, Stage: atCache, Why: "its changes might not be enqueued: " + w.Failed[key]}
 		}
 	}
 	return diagnosis{}
@@ -201,7 +201,7 @@ func diagnoseExternalKey(e controller.Entry) diagnosis {
 		return diagnoseError(e.Last, nil)
 	}
 	return diagnosis{Verdict: unknown, Stage: atWorker, Why: "no reconcile is failing, and this controller has no primary informer",
-		Do: "Check the result of its reconciles."}
+		Do: "Check the results of the key's recent reconciles."}
 }
 
 // diagnoseCachedObject reports a problem if the object is missing from the cache (o is nil), is
@@ -228,8 +228,8 @@ func (s *snapshot) diagnoseCachedObject(e controller.Entry, o metav1.Object) dia
 // or if the last reconcile failed. Otherwise, it returns the zero diagnosis.
 func diagnoseWorker(e controller.Entry, o metav1.Object) diagnosis {
 	if e.State == controller.Processing && time.Now().After(e.Due) {
-		return diagnosis{Verdict: broken, Stage: atWorker, Why: "its reconcile ignores the deadline: " + e.Describe(),
-			Do: "Save /debug/pprof/goroutine?debug=2, which shows where it hangs, and restart the controller.", Since: e.Since}
+		return diagnosis{Verdict: broken, Stage: atWorker, Why: "the reconcile has exceeded its deadline: " + e.Describe(),
+			Do: "Save /debug/pprof/goroutine?debug=2 to see where the reconcile hangs, then restart the controller.", Since: e.Since}
 	}
 	if e.Last.ConsecutiveFailures > 0 {
 		return diagnoseError(e.Last, status.Conditions(o))
@@ -264,13 +264,15 @@ func diagnoseError(last controller.Outcome, conditions []metav1.Condition) diagn
 func diagnoseLoop(loop controller.Loop) (verdict, string) {
 	switch {
 	case loop.Trigger.Type == controller.TriggerDeleted:
-		return blocked, "The controller itself may be deleting it: look for DELETE among the writes of its reconciles. Otherwise, " +
-			"find out in the API server's audit log who deletes it. It can be missing during each delay, whatever the status says."
+		return blocked, "The controller itself may be deleting that object, so look for DELETE among the writes of its reconciles. " +
+			"Otherwise, check the API server's audit log to see who deletes the object. " +
+			"While the next reconcile is delayed, the object can be missing even if the status says otherwise."
 	case loop.OwnWrite:
 		return broken, "If the field holds a timestamp or a random value, this is a bug in the controller: a reconcile must write " +
-			"only what has changed. If the field records progress, the work goes on, but with a delay after every second step."
+			"only what has changed. If the field records progress, the work continues, but with a delay after every second step."
 	}
-	return blocked, "Let only one of the two set that field. Until then it has the other writer's value during each delay."
+	return blocked, "Make sure that only one of the two writers sets that field. " +
+		"Until then, the field keeps the other writer's value while the next reconcile is delayed."
 }
 
 // diagnoseStatus derives a diagnosis from the conditions and finalizers of o, and from its queue
@@ -291,7 +293,7 @@ func diagnoseStatus(e controller.Entry, o metav1.Object) diagnosis {
 	case deleted != nil && !hasWorkLeft && len(o.GetFinalizers()) > 0:
 		d.Verdict, d.Since = blocked, deleted.Time
 		d.Why = "deleted, but held by the finalizer " + strings.Join(o.GetFinalizers(), ", ")
-		d.Do = "The controller that set it has to remove it. Find out why it does not."
+		d.Do = "The controller that added the finalizer must remove it. Check why that controller has not done so."
 	case isOutdated, !hasReady && hasWorkLeft:
 		d.Verdict, d.Stage = progressing, atQueue
 		d.Why = cmp.Or(e.Last.Reason, "the controller has not reported on the latest version yet")

@@ -21,7 +21,7 @@ import (
 const (
 	doNothing  = "There is nothing to do."
 	doWait     = "Give it time."
-	doFixCause = "Create or correct what the message names, or change the object's spec. The controller then continues by itself."
+	doFixCause = "Fix the problem that the message describes, or change the object's spec. The controller then continues automatically."
 	doReadLog  = "See the controller's log."
 )
 
@@ -151,7 +151,7 @@ func TestDiagnoseStatus(t *testing.T) {
 			want: diagnosis{
 				Verdict: blocked, Stage: atStatus,
 				Why: "deleted, but held by the finalizer example.com/backup",
-				Do:  "The controller that set it has to remove it. Find out why it does not.",
+				Do:  "The controller that added the finalizer must remove it. Check why that controller has not done so.",
 			},
 		},
 	}
@@ -229,9 +229,9 @@ func TestDiagnoseLoop(t *testing.T) {
 		loop controller.Loop
 		want verdict
 	}{
-		"If the field holds a timestamp": {controller.Loop{Trigger: changed, OwnWrite: true}, broken},
-		"Let only one of the two":        {controller.Loop{Trigger: changed}, blocked},
-		"The controller itself may be":   {controller.Loop{Trigger: controller.Trigger{Type: controller.TriggerDeleted}}, blocked},
+		"If the field holds a timestamp":     {controller.Loop{Trigger: changed, OwnWrite: true}, broken},
+		"Make sure that only one of the two": {controller.Loop{Trigger: changed}, blocked},
+		"The controller itself may be":       {controller.Loop{Trigger: controller.Trigger{Type: controller.TriggerDeleted}}, blocked},
 	} {
 		last := controller.Outcome{Result: controller.ResultLoop, Reason: "hot loop", Loop: &test.loop, ConsecutiveFailures: 1}
 
@@ -250,8 +250,8 @@ func TestDiagnoseReconcileThatIgnoresItsDeadline(t *testing.T) {
 
 		checkDiagnosis(t, diagnoseWebApp(webApp("web"), entry), diagnosis{
 			Verdict: broken, Stage: atWorker,
-			Why: "its reconcile ignores the deadline: running for 1h0m0s",
-			Do:  "Save /debug/pprof/goroutine?debug=2, which shows where it hangs, and restart the controller.",
+			Why: "the reconcile has exceeded its deadline: running for 1h0m0s",
+			Do:  "Save /debug/pprof/goroutine?debug=2 to see where the reconcile hangs, then restart the controller.",
 		})
 	})
 }
@@ -269,13 +269,13 @@ func TestDiagnoseCaches(t *testing.T) {
 			want: diagnosis{
 				Verdict: broken, Stage: atWatch,
 				Why: "the cache of services is stale: EOF",
-				Do:  "Fix the connection or the permission. The controller then continues by itself.",
+				Do:  "Fix the controller's API server connection or permissions. The controller then continues automatically.",
 			},
 		},
 		{
 			name:    "an event handler has failed for the object",
 			watches: []informer.Status{{Resource: "webapps", Failed: map[cache.ObjectName]string{key: "panic"}}},
-			want:    diagnosis{Verdict: broken, Stage: atCache, Why: "its changes may not be enqueued: panic", Do: doReadLog},
+			want:    diagnosis{Verdict: broken, Stage: atCache, Why: "its changes might not be enqueued: panic", Do: doReadLog},
 		},
 		{
 			name:    "the namespace is not watched",
@@ -283,7 +283,7 @@ func TestDiagnoseCaches(t *testing.T) {
 			want: diagnosis{
 				Verdict: unknown, Stage: atWatch,
 				Why: "this controller does not watch namespace prod",
-				Do:  "Ask the controller of that namespace.",
+				Do:  "Ask the controller that watches that namespace.",
 			},
 		},
 	}

@@ -76,8 +76,8 @@ func TestExplainComparesTheCacheWithTheAPIServer(t *testing.T) {
 			setup: setup{options: informer.Options{LabelSelector: "team=shop"}, live: map[string]any{webPath: readyApp}},
 			want: diagnosis{
 				Verdict: unknown, Stage: atCache,
-				Why: "it exists, but this controller selects only some objects",
-				Do:  `Compare it with the label selector "team=shop" and the field selector "".`,
+				Why: "the object exists, but does not match this controller's selectors",
+				Do:  `Compare the object with the label selector "team=shop" and the field selector "".`,
 			},
 		},
 		{
@@ -85,8 +85,8 @@ func TestExplainComparesTheCacheWithTheAPIServer(t *testing.T) {
 			setup: setup{options: informer.Options{FieldSelector: "metadata.name=api"}, live: map[string]any{webPath: readyApp}},
 			want: diagnosis{
 				Verdict: unknown, Stage: atCache,
-				Why: "it exists, but this controller selects only some objects",
-				Do:  `Compare it with the label selector "" and the field selector "metadata.name=api".`,
+				Why: "the object exists, but does not match this controller's selectors",
+				Do:  `Compare the object with the label selector "" and the field selector "metadata.name=api".`,
 			},
 		},
 	}
@@ -330,7 +330,7 @@ func TestExplainObjectOfAnotherShard(t *testing.T) {
 			labels: map[string]string{informer.ShardLabel: ""},
 			want: diagnosis{
 				Verdict: blocked, Stage: atCache,
-				Why: "no shard selects the empty label " + informer.ShardLabel,
+				Why: "no shard selects the object, because the label " + informer.ShardLabel + " is empty",
 				Do:  "Remove that label, or set it to the name of a shard.",
 			},
 		},
@@ -402,7 +402,7 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 			want: `converged: all pods are ready
 
 ✓ leader      this process is the leader
-✓ watch       webapps 1s ago
+✓ watch       webapps active 1s ago
 ✓ cache       resourceVersion 5
 ✓ queue       enqueued on the next event
 ✓ worker      TIME success (took 0s)
@@ -419,7 +419,7 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 			want: `retrying: the database is down
 
 ✓ leader      this process is the leader
-✓ watch       webapps 5s ago
+✓ watch       webapps active 5s ago
 ✓ cache       resourceVersion 5
 ✓ queue       requeued in 55s, or on the next event
 • worker      failing for 5s, attempts: 5
@@ -443,7 +443,7 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 			want: `blocked: cannot pull the image web:2 (container app of pod web-1).
 
 ✓ leader      this process is the leader
-✓ watch       webapps 0s ago
+✓ watch       webapps active 0s ago
 ✓ cache       resourceVersion 5
 ✓ queue       enqueued on the next event
 ✓ worker      no failure, and no recent reconcile
@@ -461,7 +461,7 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 			want: `converged: all pods are ready
 
 ✓ leader      this process is the leader
-✓ watch       webapps 0s ago
+✓ watch       webapps active 0s ago
 ✓ cache       resourceVersion 5
 ✓ queue       enqueued on the next event
 ✓ worker      no failure, and no recent reconcile
@@ -481,7 +481,7 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 			want: `converged: all pods are ready
 
 ✓ leader      this process is the leader
-✓ watch       webapps 0s ago
+✓ watch       webapps active 0s ago
 ✓ cache       resourceVersion 5
 ✓ queue       enqueued on the next event
 ✓ worker      no failure, and no recent reconcile
@@ -498,14 +498,14 @@ func TestTextShowsEachStageUpToTheProblem(t *testing.T) {
 			want: `blocked: no pod is ready
 
 ✓ leader      this process is the leader
-✓ watch       webapps 0s ago
+✓ watch       webapps active 0s ago
 ✓ cache       resourceVersion 5
 ✓ queue       enqueued on the next event
 ✓ worker      no failure, and no recent reconcile
 • status      not Ready for 0s
 ? API server  list pods: access denied
 
-→ Create or correct what the message names, or change the object's spec. The controller then continues by itself.
+→ Fix the problem that the message describes, or change the object's spec. The controller then continues automatically.
 `,
 		},
 	}

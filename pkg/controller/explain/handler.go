@@ -109,7 +109,7 @@ func (h *Handler) serveExplain(w http.ResponseWriter, r *http.Request) {
 	for _, v := range controllers {
 		d := v.explain(r.Context(), key)
 		if len(controllers) > 1 {
-			which := step{markPassed, "controller", fmt.Sprintf("%s, one of %d", v.Queue.Name, len(controllers))}
+			which := step{markPassed, "controller", fmt.Sprintf("%s (one of %d for this object)", v.Queue.Name, len(controllers))}
 			d.Steps = slices.Insert(d.Steps, 0, which)
 		}
 		diagnoses = append(diagnoses, d)
@@ -172,7 +172,7 @@ func rejectCrossSite(next http.Handler) http.Handler {
 		host, site := (&url.URL{Host: r.Host}).Hostname(), r.Header.Get("Sec-Fetch-Site")
 		switch {
 		case host != "localhost" && net.ParseIP(host) == nil:
-			http.Error(w, fmt.Sprintf("ask for localhost or an IP address, not for %q", host), http.StatusForbidden)
+			http.Error(w, fmt.Sprintf("the host in the URL must be localhost or an IP address, not %q", host), http.StatusForbidden)
 		case r.URL.Path != "/" && (site == "cross-site" || site == "same-site"):
 			http.Error(w, "cross-site requests are not allowed", http.StatusForbidden)
 		default:

@@ -58,8 +58,8 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 	// object is not cached, assume that the selector excludes the object.
 	hasOtherSelector := options.FieldSelector != "" || options.ShardSelector != ""
 	if len(unmatched) > 0 || hasOtherSelector && v.object(key) == nil {
-		return diagnosis{Verdict: unknown, Stage: atCache, Why: "it exists, but this controller selects only some objects",
-			Do: fmt.Sprintf("Compare it with the label selector %q and the field selector %q.",
+		return diagnosis{Verdict: unknown, Stage: atCache, Why: "the object exists, but does not match this controller's selectors",
+			Do: fmt.Sprintf("Compare the object with the label selector %q and the field selector %q.",
 				options.LabelSelector, options.FieldSelector)}, nil
 	}
 	if d := v.awaitVersion(ctx, key, live.GetResourceVersion()); d.Verdict != "" {
@@ -76,7 +76,7 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 // cluster, it adds the name of that cluster.
 func (v *controllerView) describeGetError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("no response within %s, so all of the above may be out of date", liveTimeout)
+		err = fmt.Errorf("no response within %s, so this explanation may be out of date", liveTimeout)
 	}
 	if v.cluster() != "" {
 		return fmt.Errorf("cluster %s: %w", v.cluster(), err)
@@ -102,8 +102,9 @@ func unmatchedLabels(selector string, o metav1.Object) (keys []string) {
 func (v *controllerView) queryShard(ctx context.Context, live metav1.Object) (diagnosis, error) {
 	shard, isLabeled := live.GetLabels()[informer.ShardLabel]
 	if isLabeled && shard == "" {
-		return diagnosis{Verdict: blocked, Stage: atCache, Why: "no shard selects the empty label " + informer.ShardLabel,
-			Do: "Remove that label, or set it to the name of a shard."}, nil
+		return diagnosis{Verdict: blocked, Stage: atCache,
+			Why: "no shard selects the object, because the label " + informer.ShardLabel + " is empty",
+			Do:  "Remove that label, or set it to the name of a shard."}, nil
 	}
 	d := diagnosis{Verdict: unknown, Stage: atCache, Why: "it belongs to the default shard",
 		Do: "Ask the leader of that shard. If there is none, start the shard or change the label " + informer.ShardLabel + "."}

@@ -143,11 +143,12 @@ func (s *snapshot) queueStep(key cache.ObjectName, recent []controller.Outcome, 
 		lines = append(lines, "behind "+pluralize(c.ahead, "key")+" of the same namespace and priority")
 	}
 	if len(c.otherNamespaces) > 0 {
-		lines = append(lines, "beside "+pluralize(len(c.otherNamespaces), "other namespace")+" of the same priority")
+		lines = append(lines, "competing with "+pluralize(len(c.otherNamespaces), "other namespace")+" of the same priority")
 	}
 	for priority := controller.High; priority >= controller.Low; priority-- {
 		if n := c.otherPriorities[priority]; n > 0 {
-			lines = append(lines, fmt.Sprintf("beside %s with priority %s (share %d)", pluralize(n, "key"), priority, shares[priority]))
+			lines = append(lines, fmt.Sprintf("competing with %s of priority %s (share %d)",
+				pluralize(n, "key"), priority, shares[priority]))
 		}
 	}
 	if len(c.running) > 0 {
@@ -155,7 +156,7 @@ func (s *snapshot) queueStep(key cache.ObjectName, recent []controller.Outcome, 
 	}
 	if u := recentUsage(recent, c.running, func(cache.ObjectName) bool { return true }); len(u.Namespaces) > 0 {
 		top := u.Namespaces[0]
-		lines = append(lines, fmt.Sprintf("%s had %d%% of the worker time in the last %s", top.Name, top.Percent, round(u.Period)))
+		lines = append(lines, fmt.Sprintf("%s used %d%% of the worker time in the last %s", top.Name, top.Percent, round(u.Period)))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -126,10 +126,10 @@ func TestExplainSaysWhatAQueuedKeyWaitsBehind(t *testing.T) {
 
 		want := `has waited for a worker for 4s, with priority Low (share 1)
 behind 2 keys of the same namespace and priority
-beside 1 other namespace of the same priority
-beside 1 key with priority High (share 16)
+competing with 1 other namespace of the same priority
+competing with 1 key of priority High (share 16)
 the workers are held by batch/slow-0 (46s), batch/slow-1 (36s), batch/slow-2 (26s), 1 more
-batch had 100% of the worker time in the last 5m0s`
+batch used 100% of the worker time in the last 5m0s`
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("the queue's step (-want +got):\n%s", diff)
 		}
