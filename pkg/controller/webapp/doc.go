@@ -23,6 +23,6 @@
 // The controller does not read Secrets, so changing a Secret does not trigger a rollout.
 //
 // The controller watches only the Deployments and Services that have the label
-// platform.tejo.dev/webapp. If an object without the label is using the name of a WebApp, the
-// controller does not notice the deletion of that object until the next retry.
+// platform.tejo.dev/webapp. An unlabeled Deployment or Service can block a WebApp by having the
+// same name. If that object is deleted, the controller does not notice until it retries the WebApp.
 package webapp

@@ -120,9 +120,9 @@ type podCheck struct {
 // requeueDelay returns how long to wait before requeuing the WebApp. This is normally the time
 // until the check is due.
 //
-// If the check is overdue, the rate limit has postponed it. The delay then grows by an eighth of
-// the overdue time, plus jitter. As a result, a long backlog causes few reconciles, and a WebApp
-// that has just started to fail retries more often than the backlog.
+// If the check is overdue, the rate limit has postponed it. The delay is then minListInterval plus
+// an eighth of the overdue time, with jitter. WebApps that have waited for a long time are
+// therefore requeued rarely, and a WebApp that has just started to fail is requeued sooner.
 func (c podCheck) requeueDelay() time.Duration {
 	overdue := time.Since(c.due)
 	if overdue < 0 {
@@ -145,9 +145,9 @@ func newPodChecks() *podChecks {
 }
 
 // newCheck returns the initial podCheck for a WebApp. cause is the pod problem that the WebApp's
-// status already reports, for example after a restart of the controller, or "". A WebApp with a
-// cause is scheduled as if it had just been checked, so that WebApps without a known cause are
-// checked first.
+// status already reports, or "" if there is none. It can be set after a restart of the controller,
+// for example. If cause is set, the WebApp is scheduled as if it had just been checked, so that
+// WebApps without a known cause are checked first.
 func (p *podChecks) newCheck(cause string) podCheck {
 	if cause != "" {
 		return podCheck{due: p.nextDue(), cause: cause}
