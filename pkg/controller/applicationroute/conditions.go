@@ -20,8 +20,8 @@ import (
 // The functions whose names end in "Problem" return the zero State if they find no problem.
 
 // anyGeneration makes reportedProblem consider conditions regardless of their observedGeneration.
-// It is used for the conditions of a Gateway, so that editing a Gateway does not change the status
-// of all its routes until the gateway has processed the edit.
+// It is used for the conditions of a Gateway. Otherwise, every edit of a Gateway would briefly
+// change the status of its routes, until the Gateway's controller had updated the conditions.
 const anyGeneration = 0
 
 // timeoutProblem returns a Degraded state if route sets spec.timeout and class does not support

@@ -58,12 +58,13 @@ func sectionName(route *v1alpha1.ApplicationRoute) gatewayv1.SectionName {
 	return gatewayv1.SectionName(ptr.Deref(route.Spec.Gateway, v1alpha1.GatewayReference{}).SectionName)
 }
 
-// stayOnGateway modifies desired so that the HTTPRoute keeps the Gateway parent that current has.
-// It is called while the ListenerSet is not serving yet, so that adding a tlsSecret to a route does
-// not cause an outage.
+// stayOnGateway modifies the desired HTTPRoute so that it stays attached to the same Gateway as the
+// current HTTPRoute. It is called while the route's ListenerSet is not serving yet, so that adding
+// a tlsSecret to a route does not cause an outage.
 //
 // It also removes the hostnames that current does not serve, because new hostnames must never be
-// served without TLS. If no hostname would remain, desired is left unchanged.
+// served without TLS. It leaves desired unchanged if no hostname would remain, or if current is not
+// attached to a Gateway.
 func stayOnGateway(desired *gatewayv1ac.HTTPRouteApplyConfiguration, current *gatewayv1.HTTPRoute) {
 	served := slices.DeleteFunc(slices.Clone(desired.Spec.Hostnames), func(h gatewayv1.Hostname) bool {
 		return !slices.Contains(current.Spec.Hostnames, h)
