@@ -2,8 +2,9 @@
 
 package main
 
-// These tests run each controller with a fault after every write. They take a few minutes: go test
-// -tags long -run Sweep -v
+// These tests run each controller with a fault after every write. They take a few minutes:
+//
+//	go test -tags long -run Sweep -v
 
 import (
 	"errors"

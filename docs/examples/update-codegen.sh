@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Regenerates deepcopy, the clientset with its fake, listers and CRDs.
-# TOOLS can name a folder that has the generators already.
+# Set TOOLS to a directory that already contains the generators to skip building them.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// Accounts manages the account of each tenant. Both methods are idempotent and safe for concurrent use.
+// Accounts manages the account of each tenant. Both methods are idempotent and safe for concurrent
+// use.
 type Accounts interface {
 	Open(ctx context.Context, tenant string) error
 	Close(ctx context.Context, tenant string) error

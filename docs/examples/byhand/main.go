@@ -87,7 +87,8 @@ func run(ctx context.Context, client kubernetes.Interface, namespace string) {
 
 // Step 1: the ListerWatcher sends LIST and WATCH requests, and decodes the responses.
 
-// newListerWatcher returns client-go's ListerWatcher, wrapped so that it prints each request and each event.
+// newListerWatcher returns client-go's ListerWatcher, wrapped so that it prints each request and
+// each event.
 func newListerWatcher(client rest.Interface, resource, namespace string) cache.ListerWatcher {
 	requests := cache.NewListWatchFromClient(client, resource, namespace, fields.Everything())
 	return &cache.ListWatch{

@@ -62,9 +62,9 @@ type CronJobStatus struct {
 // Plan describes the changes that one reconcile of a CronJob must make.
 //
 // +k8s:deepcopy-gen=false
-type Plan struct { // nil if the Job for the current interval was already created
-	Create *batchv1.Job   // the finished Jobs that exceed spec.history
-	Delete []*batchv1.Job // finished Jobs beyond spec.history
+type Plan struct {
+	Create *batchv1.Job   // nil if the Job for the current interval was already created
+	Delete []*batchv1.Job // the finished Jobs that exceed spec.history
 	Status CronJobStatus
 	Next   time.Duration // the time until the next Job is due
 }
