@@ -114,8 +114,8 @@ spec:
                   rule: self.exists(b, !has(b.weight) || b.weight > 0)
               gateway:
                 description: |-
-                  gateway is the Gateway that the route attaches to. Defaults to the Gateway in the
-                  controller's --default-gateway flag.
+                  gateway is the Gateway that the route attaches to. Defaults to the Gateway that is specified
+                  by the controller's --default-gateway flag.
                 properties:
                   name:
                     description: name is the name of the Gateway.
@@ -222,8 +222,9 @@ spec:
 
                   Degraded and Stalled are True when the route cannot become ready until a user intervenes.
 
-                  DependenciesReady is True when the Gateway, the Services and the ports that the spec refers
-                  to exist. If the controller runs with --tls-secrets, the Secret must exist too.
+                  DependenciesReady is True when the Gateway, its GatewayClass, and the Services and ports of
+                  the backends exist. Backends with weight 0 are not checked. If the controller runs with
+                  --tls-secrets, the Secret must exist too.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

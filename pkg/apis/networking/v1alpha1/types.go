@@ -79,8 +79,8 @@ type ApplicationRouteSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,4}h|[0-9]{1,6}m|[0-9]{1,8}(s|ms))+$') && duration(self) >= duration('1ms') && duration(self) <= duration('24h')",message="timeout must be a duration with a unit, from 1ms to 24h, such as 500ms, 2s or 1m30s (days and fractions are not possible)"
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 
-	// gateway is the Gateway that the route attaches to. Defaults to the Gateway in the
-	// controller's --default-gateway flag.
+	// gateway is the Gateway that the route attaches to. Defaults to the Gateway that is specified
+	// by the controller's --default-gateway flag.
 	//
 	// +optional
 	Gateway *GatewayReference `json:"gateway,omitempty"`
@@ -160,8 +160,9 @@ type ApplicationRouteStatus struct {
 	//
 	// Degraded and Stalled are True when the route cannot become ready until a user intervenes.
 	//
-	// DependenciesReady is True when the Gateway, the Services and the ports that the spec refers
-	// to exist. If the controller runs with --tls-secrets, the Secret must exist too.
+	// DependenciesReady is True when the Gateway, its GatewayClass, and the Services and ports of
+	// the backends exist. Backends with weight 0 are not checked. If the controller runs with
+	// --tls-secrets, the Secret must exist too.
 	//
 	// +optional
 	// +listType=map

@@ -32,8 +32,8 @@ type ApplicationRouteSpecApplyConfiguration struct {
 	// milliseconds. If not specified, the gateway's default timeout applies. Not all gateways
 	// support timeouts.
 	Timeout *v1.Duration `json:"timeout,omitempty"`
-	// gateway is the Gateway that the route attaches to. Defaults to the Gateway in the
-	// controller's --default-gateway flag.
+	// gateway is the Gateway that the route attaches to. Defaults to the Gateway that is specified
+	// by the controller's --default-gateway flag.
 	Gateway *GatewayReferenceApplyConfiguration `json:"gateway,omitempty"`
 }
 

@@ -27,8 +27,9 @@ type ApplicationRouteStatusApplyConfiguration struct {
 	//
 	// Degraded and Stalled are True when the route cannot become ready until a user intervenes.
 	//
-	// DependenciesReady is True when the Gateway, the Services and the ports that the spec refers
-	// to exist. If the controller runs with --tls-secrets, the Secret must exist too.
+	// DependenciesReady is True when the Gateway, its GatewayClass, and the Services and ports of
+	// the backends exist. Backends with weight 0 are not checked. If the controller runs with
+	// --tls-secrets, the Secret must exist too.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 }
 
