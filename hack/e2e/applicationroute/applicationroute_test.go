@@ -176,8 +176,8 @@ func TestRouteSaysWhatTheGatewaySays(t *testing.T) {
 		{
 			httpRoute: "Programmed=True", listenerSet: programmed,
 			condition: "Progressing", reason: "WaitingForGateway",
-			message: "Gateway gateways/public has not reported on the latest HTTPRoute. " +
-				"Check that its controller runs and supports HTTPRoutes.",
+			message: "Gateway gateways/public has not processed the latest HTTPRoute yet. " +
+				"Check that its controller is running and supports HTTPRoutes.",
 		},
 		{
 			httpRoute: "Accepted=False:NoMatchingParent", listenerSet: "Accepted=True Programmed=False:ParentNotProgrammed",

@@ -148,7 +148,7 @@ func TestExplainApplicationRoute(t *testing.T) {
 	waitForExplanation(f, debug, "applicationroute", `blocked: Service "shop" does not exist`, fixTheCause)
 	f.CreateService("shop", 80)
 	waitForExplanation(f, debug, "applicationroute",
-		"progressing: Gateway gateways/public has not reported on the latest HTTPRoute",
+		"progressing: Gateway gateways/public has not processed the latest HTTPRoute yet",
 		giveItTime)
 	f.ReportAsGateway("Accepted=False:NotAllowed", "", "")
 	waitForExplanation(f, debug, "applicationroute", "blocked: HTTPRoute: says NotAllowed", fixTheCause)

@@ -31,7 +31,7 @@ func timeoutProblem(route *v1alpha1.ApplicationRoute, class *gatewayv1.GatewayCl
 		return status.State{}
 	}
 	return status.Degraded("TimeoutUnsupported", fmt.Sprintf("GatewayClass %q does not support request timeouts, "+
-		"so spec.timeout has no effect. Remove it, or use another Gateway.", class.Name))
+		"so spec.timeout has no effect. Remove spec.timeout, or use another Gateway.", class.Name))
 }
 
 // lacksFeature reports whether feature is missing from the supported features of class. It returns
@@ -120,7 +120,7 @@ func listenerSetProblem(set *gatewayv1.ListenerSet, gateway *gatewayv1.Gateway, 
 	if !hasObserved(set.Status.Conditions, set.Generation) {
 		if lacksFeature(class, "ListenerSet") && !isAccepted(set) {
 			return status.Degraded("ListenerSetUnsupported", fmt.Sprintf(
-				"GatewayClass %q does not support ListenerSets, which spec.tlsSecret needs.", class.Name)+useListenerAdvice)
+				"GatewayClass %q does not support ListenerSets, which are required for spec.tlsSecret.", class.Name)+useListenerAdvice)
 		}
 		return status.Progressing("WaitingForGateway", notReportedMessage(gateway, "ListenerSet")+useListenerAdvice)
 	}
@@ -216,6 +216,6 @@ func describeGateway(gateway *gatewayv1.Gateway) string {
 }
 
 func notReportedMessage(gateway *gatewayv1.Gateway, kind string) string {
-	return fmt.Sprintf("%s has not reported on the latest %s. Check that its controller runs and supports %ss.",
+	return fmt.Sprintf("%s has not processed the latest %s yet. Check that its controller is running and supports %ss.",
 		describeGateway(gateway), kind, kind)
 }

@@ -88,7 +88,7 @@ func (d *dependencies) addFailedGet(kind, name string, err error) {
 	case apierrors.IsNotFound(err):
 		d.addMissing(kind+"Missing", fmt.Sprintf("%s %q does not exist", kind, name))
 	case informer.IsUndecodable(err):
-		d.addMissing(kind+"Missing", fmt.Sprintf("%s %q fails to decode", kind, name))
+		d.addMissing(kind+"Missing", fmt.Sprintf("%s %q cannot be decoded", kind, name))
 	default:
 		d.err = fmt.Errorf("get %s %s: %w", kind, name, err)
 	}
