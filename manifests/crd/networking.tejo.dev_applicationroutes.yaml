@@ -84,9 +84,9 @@ spec:
                       minLength: 1
                       type: string
                       x-kubernetes-validations:
-                      - message: 'service must be the name of a Service in the same
-                          namespace: lower-case letters, digits and ''-'', starting
-                          with a letter'
+                      - message: service must be the name of a Service in the same
+                          namespace. The name must consist of lower-case letters,
+                          digits and '-', and must start with a letter
                         rule: self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
                     weight:
                       default: 1
@@ -123,8 +123,8 @@ spec:
                     minLength: 1
                     type: string
                     x-kubernetes-validations:
-                    - message: 'name must be the name of a Gateway: lower-case letters,
-                        digits, ''-'' and ''.'''
+                    - message: name must be the name of a Gateway, which consists
+                        of lower-case letters, digits, '-' and '.'
                       rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                   namespace:
                     description: namespace is the namespace of the Gateway. Defaults
@@ -132,8 +132,8 @@ spec:
                     maxLength: 63
                     type: string
                     x-kubernetes-validations:
-                    - message: 'namespace must be the name of a namespace: lower-case
-                        letters, digits and ''-'''
+                    - message: namespace must be the name of a namespace, which consists
+                        of lower-case letters, digits and '-'
                       rule: self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$')
                   sectionName:
                     description: |-
@@ -143,8 +143,9 @@ spec:
                     maxLength: 253
                     type: string
                     x-kubernetes-validations:
-                    - message: 'sectionName must be the name of a listener of the
-                        Gateway: lower-case letters, digits, ''-'' and ''.'''
+                    - message: sectionName must be the name of a listener of the Gateway.
+                        The name must consist of lower-case letters, digits, '-' and
+                        '.'
                       rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                 required:
                 - name
@@ -159,8 +160,8 @@ spec:
                   minLength: 1
                   type: string
                   x-kubernetes-validations:
-                  - message: a hostname is a lower-case DNS name without port or path,
-                      optionally starting with '*.'
+                  - message: a hostname must be a lower-case DNS name without a port
+                      or a path. It can start with the wildcard '*.'
                     rule: self.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                   - message: a hostname must not be an IP address
                     rule: '!self.matches(''^[0-9]+[.][0-9]+[.][0-9]+[.][0-9]+$'')'
@@ -176,8 +177,9 @@ spec:
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
-                - message: timeout must be a duration with a unit, from 1ms to 24h,
-                    such as 500ms, 2s or 1m30s (days and fractions are not possible)
+                - message: timeout must be a duration with a unit, such as 500ms,
+                    2s or 1m30s, and must be between 1ms and 24h. Fractions and the
+                    unit d (days) are not supported
                   rule: self.matches('^([0-9]{1,4}h|[0-9]{1,6}m|[0-9]{1,8}(s|ms))+$')
                     && duration(self) >= duration('1ms') && duration(self) <= duration('24h')
               tlsSecret:
@@ -191,8 +193,8 @@ spec:
                 maxLength: 253
                 type: string
                 x-kubernetes-validations:
-                - message: 'tlsSecret must be the name of a Secret in the same namespace:
-                    lower-case letters, digits, ''-'' and ''.'''
+                - message: tlsSecret must be the name of a Secret in the same namespace.
+                    The name must consist of lower-case letters, digits, '-' and '.'
                   rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
             required:
             - backends
@@ -200,9 +202,9 @@ spec:
             type: object
             x-kubernetes-validations:
             - fieldPath: .tlsSecret
-              message: 'tlsSecret and gateway.sectionName are mutually exclusive:
-                a listener of the Gateway has its own certificate, so remove one of
-                them'
+              message: tlsSecret and gateway.sectionName are mutually exclusive, because
+                a listener of the Gateway uses its own certificate. Remove one of
+                the two fields
               rule: '!has(self.tlsSecret) || size(self.tlsSecret) == 0 || !has(self.gateway)
                 || !has(self.gateway.sectionName)'
           status:

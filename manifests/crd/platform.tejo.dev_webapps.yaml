@@ -95,8 +95,8 @@ spec:
                 maxLength: 253
                 type: string
                 x-kubernetes-validations:
-                - message: 'configRef must be the name of a ConfigMap in the same
-                    namespace: lower-case letters, digits, ''-'' and ''.'''
+                - message: configRef must be the name of a ConfigMap in the same namespace.
+                    The name must consist of lower-case letters, digits, '-' and '.'
                   rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
               drainTimeout:
                 default: 30s
@@ -108,8 +108,9 @@ spec:
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
-                - message: drainTimeout must be a duration with a unit, at most 24h,
-                    such as 30s, 5m or 1h30m (days are not a unit)
+                - message: drainTimeout must be a duration with a unit, such as 30s,
+                    5m or 1h30m, and must not exceed 24h. The unit d (days) is not
+                    supported
                   rule: self.matches('^([0-9]{1,4}([.][0-9]{1,9})?h|[0-9]{1,6}([.][0-9]{1,9})?m|[0-9]{1,8}([.][0-9]{1,9})?(s|ms|us|ns))+$')
                     && duration(self) <= duration('24h')
               image:
@@ -212,7 +213,8 @@ spec:
                 - protocol
                 x-kubernetes-list-type: map
                 x-kubernetes-validations:
-                - message: each of several ports needs a unique name
+                - message: if there is more than one port, each port must have a unique
+                    name
                   rule: size(self) == 1 || self.all(p, has(p.name) && self.exists_one(q,
                     has(q.name) && q.name == p.name))
               progressDeadlineSeconds:
@@ -246,8 +248,8 @@ spec:
                     maxProperties: 128
                     type: object
                     x-kubernetes-validations:
-                    - message: 'the controller sets the annotations of steadwatch.tejo.dev:
-                        remove them'
+                    - message: annotations with the prefix steadwatch.tejo.dev/ are
+                        reserved for the controller. Remove these annotations
                       rule: self.all(key, !key.startsWith('steadwatch.tejo.dev/'))
                   labels:
                     additionalProperties:
@@ -256,8 +258,9 @@ spec:
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
-                    - message: 'the controller sets the label platform.tejo.dev/webapp
-                        and those of steadwatch.tejo.dev: remove them'
+                    - message: the label platform.tejo.dev/webapp and labels with
+                        the prefix steadwatch.tejo.dev/ are reserved for the controller.
+                        Remove these labels
                       rule: self.all(key, key != 'platform.tejo.dev/webapp' && !key.startsWith('steadwatch.tejo.dev/'))
                   type:
                     description: |-
@@ -328,8 +331,8 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .rollingUpdate
-                  message: 'rollingUpdate does not apply to the type Recreate: remove
-                    one of the two'
+                  message: rollingUpdate must not be set if the type is Recreate.
+                    Remove rollingUpdate, or change the type
                   rule: self.?type.orValue('') != 'Recreate' || !has(self.rollingUpdate)
               template:
                 description: |-
@@ -3893,19 +3896,19 @@ spec:
               rule: has(self.image) || self.?template.?spec.?containers[?0].?image.orValue("")
                 != ""
             - fieldPath: .image
-              message: 'contradicts spec.template.spec.containers[0].image: remove
-                one of the two'
+              message: contradicts spec.template.spec.containers[0].image. Remove
+                one of the two fields
               rule: '!has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(self.image)
                 == self.image'
             - fieldPath: .port
-              message: 'contradicts the port named http in spec.template.spec.containers[0].ports:
-                remove one of the two'
+              message: contradicts the port named http in spec.template.spec.containers[0].ports.
+                Use the same number for both, or remove spec.port
               rule: '!has(self.port) || !self.?template.?spec.?containers[?0].?ports.hasValue()
                 || self.template.spec.containers[0].ports.all(p, !has(p.name) || p.name
                 != ''http'' || p.containerPort == self.port)'
             - fieldPath: .ports
-              message: 'nodePort needs spec.service.type NodePort or LoadBalancer:
-                set that, or remove nodePort'
+              message: nodePort requires spec.service.type to be NodePort or LoadBalancer.
+                Set the type, or remove nodePort
               rule: self.?service.?type.orValue('ClusterIP') != 'ClusterIP' || !has(self.ports)
                 || self.ports.all(p, !has(p.nodePort))
             - fieldPath: .progressDeadlineSeconds
@@ -4035,13 +4038,13 @@ spec:
         - spec
         type: object
         x-kubernetes-validations:
-        - message: 'metadata.name becomes the name of a Service: at most 63 lower-case
-            letters, digits and ''-'', starting with a letter and not ending with
-            ''-'''
+        - message: metadata.name becomes the name of a Service, so it must consist
+            of at most 63 lower-case letters, digits and '-'. It must start with a
+            letter and must not end with '-'
           rule: size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
         - fieldPath: .spec.template.metadata.labels
-          message: 'the label platform.tejo.dev/webapp selects the pods and is always
-            the WebApp''s name: remove it'
+          message: the controller sets the label platform.tejo.dev/webapp to the name
+            of the WebApp. Remove this label from the template
           rule: self.spec.?template.?metadata.?labels[?'platform.tejo.dev/webapp'].orValue(self.metadata.name)
             == self.metadata.name
     served: true

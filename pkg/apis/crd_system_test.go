@@ -40,7 +40,7 @@ type schemaCase struct {
 }
 
 func TestWebAppSchema(t *testing.T) {
-	const invalidDrain = "drainTimeout must be a duration with a unit, at most 24h"
+	const invalidDrain = "drainTimeout must be a duration with a unit, such as 30s, 5m or 1h30m, and must not exceed 24h"
 	kind := platform.SchemeGroupVersion.WithKind("WebApp")
 	runSchemaCases[platform.WebApp](t, kind, `"image":"x"`, map[string]schemaCase{
 		"the guide's WebApp": {
@@ -166,7 +166,7 @@ func TestWebAppSchema(t *testing.T) {
 }
 
 func TestApplicationRouteSchema(t *testing.T) {
-	const invalidTimeout = "timeout must be a duration with a unit, from 1ms to 24h"
+	const invalidTimeout = "timeout must be a duration with a unit, such as 500ms, 2s or 1m30s, and must be between 1ms and 24h"
 	const minimalSpec = `"hostnames":["a.example.com"],"backends":[{"service":"s","port":80}]`
 	kind := networking.SchemeGroupVersion.WithKind("ApplicationRoute")
 	runSchemaCases[networking.ApplicationRoute](t, kind, minimalSpec, map[string]schemaCase{

@@ -55,7 +55,7 @@ func TestWebAppTemplateSchema(t *testing.T) {
 		"many tolerations":             {tolerations(256), admitted},
 		"too many tolerations":         {tolerations(257), "spec.template.spec.tolerations: Too many"},
 		"nodePort":                     {`image: a, service: {type: NodePort}, ports: [{port: 80, nodePort: 30080}]`, admitted},
-		"nodePort without a type":      {`image: a, ports: [{port: 80, nodePort: 30080}]`, "nodePort needs spec.service.type"},
+		"nodePort without a type":      {`image: a, ports: [{port: 80, nodePort: 30080}]`, "nodePort requires spec.service.type"},
 		"ExternalName":                 {`image: a, service: {type: ExternalName}`, "spec.service.type: Unsupported value"},
 		"externalIPs":                  {`image: a, service: {externalIPs: [1.2.3.4]}`, `unknown field "spec.service.externalIPs"`},
 		"label of the selector":        {`image: a, service: {labels: {platform.tejo.dev/webapp: b}}`, "spec.service.labels"},
@@ -64,7 +64,7 @@ func TestWebAppTemplateSchema(t *testing.T) {
 		"rolling update":               {`image: a, strategy: {rollingUpdate: {maxSurge: 50%, maxUnavailable: 0}}`, admitted},
 		"surge in words":               {`image: a, strategy: {rollingUpdate: {maxSurge: half}}`, "spec.strategy.rollingUpdate.maxSurge"},
 		"unknown strategy":             {`image: a, strategy: {type: Canary}`, "spec.strategy.type: Unsupported value"},
-		"Recreate with a surge":        {`image: a, strategy: {type: Recreate, rollingUpdate: {maxSurge: 1}}`, "remove one of the two"},
+		"Recreate with a surge":        {`image: a, strategy: {type: Recreate, rollingUpdate: {maxSurge: 1}}`, "Remove rollingUpdate"},
 		"ready after the deadline":     {`image: a, minReadySeconds: 600`, "must be greater than minReadySeconds"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -29,7 +29,7 @@ type ApplicationRoute struct {
 
 // ApplicationRouteSpec is the desired state of an ApplicationRoute.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.tlsSecret) || size(self.tlsSecret) == 0 || !has(self.gateway) || !has(self.gateway.sectionName)",fieldPath=".tlsSecret",message="tlsSecret and gateway.sectionName are mutually exclusive: a listener of the Gateway has its own certificate, so remove one of them"
+// +kubebuilder:validation:XValidation:rule="!has(self.tlsSecret) || size(self.tlsSecret) == 0 || !has(self.gateway) || !has(self.gateway.sectionName)",fieldPath=".tlsSecret",message="tlsSecret and gateway.sectionName are mutually exclusive, because a listener of the Gateway uses its own certificate. Remove one of the two fields"
 type ApplicationRouteSpec struct {
 	// hostnames is the list of hostnames that the route serves. A hostname can start with the
 	// wildcard "*.", which matches one or more DNS labels. For example, "*.example.com" matches
@@ -41,7 +41,7 @@ type ApplicationRouteSpec struct {
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=253
-	// +kubebuilder:validation:items:XValidation:rule="self.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="a hostname is a lower-case DNS name without port or path, optionally starting with '*.'"
+	// +kubebuilder:validation:items:XValidation:rule="self.matches('^([*][.])?[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="a hostname must be a lower-case DNS name without a port or a path. It can start with the wildcard '*.'"
 	// +kubebuilder:validation:items:XValidation:rule="!self.matches('^[0-9]+[.][0-9]+[.][0-9]+[.][0-9]+$')",message="a hostname must not be an IP address"
 	Hostnames []string `json:"hostnames"`
 
@@ -66,7 +66,7 @@ type ApplicationRouteSpec struct {
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="tlsSecret must be the name of a Secret in the same namespace: lower-case letters, digits, '-' and '.'"
+	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="tlsSecret must be the name of a Secret in the same namespace. The name must consist of lower-case letters, digits, '-' and '.'"
 	TLSSecret string `json:"tlsSecret,omitempty"`
 
 	// timeout is the maximum duration of a request. Must be between 1ms and 24h, in whole
@@ -76,7 +76,7 @@ type ApplicationRouteSpec struct {
 	// +optional
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,4}h|[0-9]{1,6}m|[0-9]{1,8}(s|ms))+$') && duration(self) >= duration('1ms') && duration(self) <= duration('24h')",message="timeout must be a duration with a unit, from 1ms to 24h, such as 500ms, 2s or 1m30s (days and fractions are not possible)"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,4}h|[0-9]{1,6}m|[0-9]{1,8}(s|ms))+$') && duration(self) >= duration('1ms') && duration(self) <= duration('24h')",message="timeout must be a duration with a unit, such as 500ms, 2s or 1m30s, and must be between 1ms and 24h. Fractions and the unit d (days) are not supported"
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 
 	// gateway is the Gateway that the route attaches to. Defaults to the Gateway that is specified
@@ -93,7 +93,7 @@ type Backend struct {
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",message="service must be the name of a Service in the same namespace: lower-case letters, digits and '-', starting with a letter"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",message="service must be the name of a Service in the same namespace. The name must consist of lower-case letters, digits and '-', and must start with a letter"
 	Service string `json:"service"`
 
 	// port is the port that the Service exposes. It is not the Service's targetPort.
@@ -122,14 +122,14 @@ type GatewayReference struct {
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="name must be the name of a Gateway: lower-case letters, digits, '-' and '.'"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="name must be the name of a Gateway, which consists of lower-case letters, digits, '-' and '.'"
 	Name string `json:"name"`
 
 	// namespace is the namespace of the Gateway. Defaults to the namespace of the route.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=63
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$')",message="namespace must be the name of a namespace: lower-case letters, digits and '-'"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$')",message="namespace must be the name of a namespace, which consists of lower-case letters, digits and '-'"
 	Namespace string `json:"namespace,omitempty"`
 
 	// sectionName is the name of the Gateway listener that the route attaches to. If not specified,
@@ -138,7 +138,7 @@ type GatewayReference struct {
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="sectionName must be the name of a listener of the Gateway: lower-case letters, digits, '-' and '.'"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="sectionName must be the name of a listener of the Gateway. The name must consist of lower-case letters, digits, '-' and '.'"
 	SectionName string `json:"sectionName,omitempty"`
 }
 

@@ -28,8 +28,8 @@ const Finalizer = "platform.tejo.dev/drain"
 // +kubebuilder:printcolumn:name="Image",type=string,JSONPath=`.status.image`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Message",type=string,priority=1,JSONPath=`.status.conditions[?(@.type=="Ready")].message`
-// +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",message="metadata.name becomes the name of a Service: at most 63 lower-case letters, digits and '-', starting with a letter and not ending with '-'"
-// +kubebuilder:validation:XValidation:rule="self.spec.?template.?metadata.?labels[?'platform.tejo.dev/webapp'].orValue(self.metadata.name) == self.metadata.name",fieldPath=".spec.template.metadata.labels",message="the label platform.tejo.dev/webapp selects the pods and is always the WebApp's name: remove it"
+// +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",message="metadata.name becomes the name of a Service, so it must consist of at most 63 lower-case letters, digits and '-'. It must start with a letter and must not end with '-'"
+// +kubebuilder:validation:XValidation:rule="self.spec.?template.?metadata.?labels[?'platform.tejo.dev/webapp'].orValue(self.metadata.name) == self.metadata.name",fieldPath=".spec.template.metadata.labels",message="the controller sets the label platform.tejo.dev/webapp to the name of the WebApp. Remove this label from the template"
 type WebApp struct {
 	metav1.TypeMeta `json:",inline"`
 	// +optional
@@ -57,9 +57,9 @@ type WebApp struct {
 // terminationGracePeriodSeconds is 5 or less.
 //
 // +kubebuilder:validation:XValidation:rule="has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(\"\") != \"\"",fieldPath=".image",reason="FieldValueRequired",message="set spec.image or spec.template.spec.containers[0].image"
-// +kubebuilder:validation:XValidation:rule="!has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(self.image) == self.image",fieldPath=".image",message="contradicts spec.template.spec.containers[0].image: remove one of the two"
-// +kubebuilder:validation:XValidation:rule="!has(self.port) || !self.?template.?spec.?containers[?0].?ports.hasValue() || self.template.spec.containers[0].ports.all(p, !has(p.name) || p.name != 'http' || p.containerPort == self.port)",fieldPath=".port",message="contradicts the port named http in spec.template.spec.containers[0].ports: remove one of the two"
-// +kubebuilder:validation:XValidation:rule="self.?service.?type.orValue('ClusterIP') != 'ClusterIP' || !has(self.ports) || self.ports.all(p, !has(p.nodePort))",fieldPath=".ports",message="nodePort needs spec.service.type NodePort or LoadBalancer: set that, or remove nodePort"
+// +kubebuilder:validation:XValidation:rule="!has(self.image) || self.?template.?spec.?containers[?0].?image.orValue(self.image) == self.image",fieldPath=".image",message="contradicts spec.template.spec.containers[0].image. Remove one of the two fields"
+// +kubebuilder:validation:XValidation:rule="!has(self.port) || !self.?template.?spec.?containers[?0].?ports.hasValue() || self.template.spec.containers[0].ports.all(p, !has(p.name) || p.name != 'http' || p.containerPort == self.port)",fieldPath=".port",message="contradicts the port named http in spec.template.spec.containers[0].ports. Use the same number for both, or remove spec.port"
+// +kubebuilder:validation:XValidation:rule="self.?service.?type.orValue('ClusterIP') != 'ClusterIP' || !has(self.ports) || self.ports.all(p, !has(p.nodePort))",fieldPath=".ports",message="nodePort requires spec.service.type to be NodePort or LoadBalancer. Set the type, or remove nodePort"
 // +kubebuilder:validation:XValidation:rule="self.?progressDeadlineSeconds.orValue(600) > self.?minReadySeconds.orValue(0)",fieldPath=".progressDeadlineSeconds",message="progressDeadlineSeconds, which defaults to 600, must be greater than minReadySeconds"
 type WebAppSpec struct {
 	// image is the image of the first container, with a tag or a digest. It is required unless the
@@ -91,7 +91,7 @@ type WebAppSpec struct {
 	//
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
-	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="configRef must be the name of a ConfigMap in the same namespace: lower-case letters, digits, '-' and '.'"
+	// +kubebuilder:validation:XValidation:rule="self == '' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')",message="configRef must be the name of a ConfigMap in the same namespace. The name must consist of lower-case letters, digits, '-' and '.'"
 	ConfigRef string `json:"configRef,omitempty"`
 
 	// port is the TCP port that the first container listens on. If ports is not specified, it is
@@ -116,7 +116,7 @@ type WebAppSpec struct {
 	// +listMapKey=port
 	// +listMapKey=protocol
 	// +kubebuilder:validation:MaxItems=64
-	// +kubebuilder:validation:XValidation:rule="size(self) == 1 || self.all(p, has(p.name) && self.exists_one(q, has(q.name) && q.name == p.name))",message="each of several ports needs a unique name"
+	// +kubebuilder:validation:XValidation:rule="size(self) == 1 || self.all(p, has(p.name) && self.exists_one(q, has(q.name) && q.name == p.name))",message="if there is more than one port, each port must have a unique name"
 	Ports []ServicePort `json:"ports,omitempty"`
 
 	// service specifies the type, labels and annotations of the Service.
@@ -127,7 +127,7 @@ type WebAppSpec struct {
 	// strategy is the Deployment strategy that is used to replace existing pods with new pods.
 	//
 	// +optional
-	// +kubebuilder:validation:XValidation:rule="self.?type.orValue('') != 'Recreate' || !has(self.rollingUpdate)",fieldPath=".rollingUpdate",message="rollingUpdate does not apply to the type Recreate: remove one of the two"
+	// +kubebuilder:validation:XValidation:rule="self.?type.orValue('') != 'Recreate' || !has(self.rollingUpdate)",fieldPath=".rollingUpdate",message="rollingUpdate must not be set if the type is Recreate. Remove rollingUpdate, or change the type"
 	Strategy *appsv1.DeploymentStrategy `json:"strategy,omitempty"`
 
 	// minReadySeconds is the minimum number of seconds for which a new pod must be ready, without
@@ -172,7 +172,7 @@ type WebAppSpec struct {
 	// +kubebuilder:default="30s"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,4}([.][0-9]{1,9})?h|[0-9]{1,6}([.][0-9]{1,9})?m|[0-9]{1,8}([.][0-9]{1,9})?(s|ms|us|ns))+$') && duration(self) <= duration('24h')",message="drainTimeout must be a duration with a unit, at most 24h, such as 30s, 5m or 1h30m (days are not a unit)"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,4}([.][0-9]{1,9})?h|[0-9]{1,6}([.][0-9]{1,9})?m|[0-9]{1,8}([.][0-9]{1,9})?(s|ms|us|ns))+$') && duration(self) <= duration('24h')",message="drainTimeout must be a duration with a unit, such as 30s, 5m or 1h30m, and must not exceed 24h. The unit d (days) is not supported"
 	DrainTimeout *metav1.Duration `json:"drainTimeout,omitempty"`
 }
 
@@ -189,14 +189,14 @@ type Service struct {
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
-	// +kubebuilder:validation:XValidation:rule="self.all(key, key != 'platform.tejo.dev/webapp' && !key.startsWith('steadwatch.tejo.dev/'))",message="the controller sets the label platform.tejo.dev/webapp and those of steadwatch.tejo.dev: remove them"
+	// +kubebuilder:validation:XValidation:rule="self.all(key, key != 'platform.tejo.dev/webapp' && !key.startsWith('steadwatch.tejo.dev/'))",message="the label platform.tejo.dev/webapp and labels with the prefix steadwatch.tejo.dev/ are reserved for the controller. Remove these labels"
 	Labels map[string]string `json:"labels,omitempty"`
 
 	// annotations are additional annotations to set on the Service.
 	//
 	// +optional
 	// +kubebuilder:validation:MaxProperties=128
-	// +kubebuilder:validation:XValidation:rule="self.all(key, !key.startsWith('steadwatch.tejo.dev/'))",message="the controller sets the annotations of steadwatch.tejo.dev: remove them"
+	// +kubebuilder:validation:XValidation:rule="self.all(key, !key.startsWith('steadwatch.tejo.dev/'))",message="annotations with the prefix steadwatch.tejo.dev/ are reserved for the controller. Remove these annotations"
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
