@@ -23,17 +23,19 @@ import (
 	platform "github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/typed/platform/v1alpha1"
 )
 
-// idleTimeout is the default of informer.Options.IdleTimeout for as few informers as the controller has. It is only for the
-// countdown: the time of the recovery is measured.
+// idleTimeout is the default of informer.Options.IdleTimeout for a process with few informers, such
+// as the controller. The demo uses it only to print a countdown. The recovery time that the demo
+// prints is measured.
 const idleTimeout = 30 * time.Second
 
-// legacyWebApp has a duration without a unit, which today's CRD would reject.
+// legacyWebApp is a WebApp whose drainTimeout has no unit. The current CRD would reject it.
 const legacyWebApp = `{"apiVersion": "platform.tejo.dev/v1alpha1", "kind": "WebApp",
 	"metadata": {"namespace": "prod", "name": "legacy", "uid": "legacy", "generation": 1,
 		"creationTimestamp": "2024-01-01T00:00:00Z"},
 	"spec": {"image": "nginx", "replicas": 1, "drainTimeout": "30"}}`
 
-// demo acts as a user. Its own clients bypass the proxy.
+// demo runs the steps of the demo as a user of the cluster. Its clients kube and client bypass the
+// fault proxy.
 type demo struct {
 	*narrator
 	control *controlplane.ControlPlane
@@ -42,7 +44,7 @@ type demo struct {
 	client  platform.PlatformV1alpha1Interface
 
 	stock    cache.SharedInformer // client-go's, behind the same proxy as the controller
-	stockErr atomic.Value         // its latest error, as a string
+	stockErr atomic.Value         // the latest error of stock, as a string
 }
 
 func newDemo(control *controlplane.ControlPlane, proxy *faultproxy.Proxy, out *narrator) *demo {
@@ -178,7 +180,8 @@ func (d *demo) scale(ctx context.Context, count int) error {
 	return err
 }
 
-// replicas is how many replicas of payments each side knows of.
+// replicas holds the number of replicas of the WebApp payments, as seen by Steadwatch and by
+// client-go.
 type replicas struct {
 	steadwatch int32 // in the Deployment that the controller has applied
 	stock      int32 // in the cache of client-go's informer
@@ -203,7 +206,7 @@ func (d *demo) readReplicas(ctx context.Context) (replicas, error) {
 	return replicas{steadwatch: *deployment.Spec.Replicas, stock: *cached.(*v1alpha1.WebApp).Spec.Replicas}, nil
 }
 
-// waitForReplicas prints the replicas until they are as wanted.
+// waitForReplicas prints the replica counts until they equal want.
 func (d *demo) waitForReplicas(ctx context.Context, want replicas) error {
 	return d.until(ctx, func() (string, bool) {
 		got, err := d.readReplicas(ctx)
@@ -230,7 +233,7 @@ func (d *demo) readyCondition(ctx context.Context, name string) (metav1.Conditio
 	return metav1.Condition{}, nil
 }
 
-// waitForReason prints the Ready condition of a WebApp until it has the reason.
+// waitForReason prints the Ready condition of a WebApp until the condition has the given reason.
 func (d *demo) waitForReason(ctx context.Context, name, reason string) error {
 	return d.until(ctx, func() (string, bool) {
 		ready, err := d.readyCondition(ctx, name)

@@ -18,13 +18,14 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
-// The loops run for loopReports times loopReportInterval.
+// The demo reports the writes of the hot loops loopReports times, once every loopReportInterval.
 const (
 	loopReports        = 3
 	loopReportInterval = 4 * time.Second
 )
 
-// stamper is a controller of one ConfigMap with the commonest bug: it writes the time into the object that it watches.
+// stamper is a controller for one ConfigMap that has a common bug. Each reconcile writes the
+// current time into the ConfigMap, which triggers the next reconcile.
 type stamper struct {
 	kube   kubernetes.Interface
 	name   string
@@ -38,7 +39,8 @@ func (s *stamper) reconcile(ctx context.Context, key cache.ObjectName) (controll
 	return controller.Result{}, err
 }
 
-// watch calls a handler for the events of the ConfigMap, until ctx is canceled. The informer is client-go's on both sides.
+// watch calls handler for each event of the ConfigMap until ctx is canceled. It uses client-go's
+// informer, so that only the queue differs between the two stampers.
 func (s *stamper) watch(ctx context.Context, handler cache.ResourceEventHandler) {
 	selector := fields.OneTermEqualSelector("metadata.name", s.name)
 	_, informer := cache.NewInformerWithOptions(cache.InformerOptions{
@@ -49,7 +51,8 @@ func (s *stamper) watch(ctx context.Context, handler cache.ResourceEventHandler)
 	informer.RunWithContext(ctx)
 }
 
-// runOnClientGo is the worker loop of sample-controller.
+// runOnClientGo runs the stamper on client-go's work queue, with the worker loop of
+// k8s.io/sample-controller.
 func (s *stamper) runOnClientGo(ctx context.Context) {
 	queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]())
 	context.AfterFunc(ctx, queue.ShutDown)
@@ -72,7 +75,7 @@ func (s *stamper) runOnClientGo(ctx context.Context) {
 func (d *demo) loop(ctx context.Context) error {
 	d.step("Fault 4: a reconcile writes the time into the ConfigMap that it watches. The same function runs on both queues.")
 	unlimited, limited := d.control.Config(), d.control.Config()
-	unlimited.QPS = -1 // as under a manager
+	unlimited.QPS = -1 // no client-side rate limit, as with a manager
 	unlimited.Wrap(controller.RecordWrites)
 	limited.QPS, limited.Burst = 0, 0 // client-go's default
 	ours := &stamper{kube: kubernetes.NewForConfigOrDie(unlimited), name: "stamped"}

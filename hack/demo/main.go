@@ -1,10 +1,13 @@
-// Command demo runs the controller on a control plane of its own. It rolls out a WebApp, and then compares Steadwatch with
-// client-go under four faults. It runs until Ctrl-C, or with -once until the last step, and leaves nothing behind:
+// Command demo starts a local control plane and runs the controller on it. It rolls out a WebApp,
+// and then compares Steadwatch with client-go under four faults. It runs until Ctrl-C, or until the
+// last step if -once is set, and cleans up when it exits:
 //
 //	make demo ARGS=-once
 //
-// An undecodable object and a silent watch are injected into the running controller (acts.go). An outage would take too
-// long, so its time is simulated (outage.go). The controller has no hot loop, so the demo brings a reconcile that has one (loop.go).
+// The first two faults, an undecodable object and a silent watch, are injected into the running
+// controller (acts.go). The third fault is an outage. A real outage would take too long, so its
+// time is simulated (outage.go). The fourth fault is a hot loop. The controller has no such bug, so
+// the demo runs a faulty reconcile function of its own (loop.go).
 package main
 
 import (
@@ -39,7 +42,8 @@ func main() {
 	}
 }
 
-// invitation is the last step. Its argument is the path of the kubeconfig.
+// invitation is the format string for the text of the last step. Its argument is the path of the
+// kubeconfig.
 const invitation = `Done. Everything keeps running until Ctrl-C. The live page is at http://localhost:8082.
 
   Now break something yourself, in another terminal in this folder:
@@ -94,8 +98,8 @@ func run(ctx context.Context, once bool) error {
 	return withControllerLog(control, context.Cause(ctx))
 }
 
-// startController runs the controller, which make has compiled, and calls onExit when it has exited. stop ends it and waits
-// for that.
+// startController starts bin/controller, which make has compiled, and calls onExit when the process
+// exits. The returned function terminates the process and waits for it to exit.
 func startController(control *controlplane.ControlPlane, config *rest.Config, onExit func(error)) (stop func(), err error) {
 	kubeconfig := filepath.Join(control.Dir(), "controller.kubeconfig")
 	if err := control.WriteKubeconfig(kubeconfig, config); err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// narrator prints what happens, with the seconds since the start.
+// narrator prints the output of the demo. It prefixes each line with the seconds since the start.
 type narrator struct {
 	start time.Time
 	last  string // the state that was printed last
@@ -23,7 +23,8 @@ func (n *narrator) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// until polls for at most 3 minutes, and prints each new state that is not empty.
+// until calls poll until it reports done, for at most 3 minutes. It prints each state that is not
+// empty and differs from the previous state.
 func (n *narrator) until(ctx context.Context, poll func() (state string, done bool)) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Minute, errors.New("timed out"))
 	defer cancel()

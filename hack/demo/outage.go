@@ -10,8 +10,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
-// compareOutages prints how the default rate limiters of Steadwatch and client-go recover from outages of several lengths.
-// The short one shows that client-go's does well until its delay has grown, and the retries show what the cap costs.
+// compareOutages prints how the default rate limiters of Steadwatch and client-go recover from
+// outages of several lengths. The shortest outage shows that client-go's limiter does well while
+// its delay is still small. The retry counts show the cost of Steadwatch's lower maximum delay.
 func compareOutages(out io.Writer) {
 	for _, minutes := range []int{1, 15, 60} {
 		outage := time.Duration(minutes) * time.Minute
@@ -22,17 +23,18 @@ func compareOutages(out io.Writer) {
 	}
 }
 
-// recovery is how one key has come through an outage.
+// recovery describes how one key recovers from an outage.
 type recovery struct {
 	delay   time.Duration // from the end of the outage to the reconcile that succeeds
-	retries int           // that one included
+	retries int           // including the reconcile that succeeds
 }
 
-// simulateOutage follows a key that first fails when the outage begins. It adds up the limiter's delays instead of waiting
-// for them, and takes a reconcile to need no time.
+// simulateOutage computes the recovery of a key that first fails when the outage starts. It adds up
+// the limiter's delays instead of waiting for them, and assumes that a reconcile takes no time.
 //
-// The token bucket in client-go's default limiter runs on the real clock. It adds nothing here, because it allows a burst
-// of 100 retries. "make simulate" runs whole queues with many keys, where it matters.
+// The token bucket in client-go's default limiter runs on the real clock. It adds no delay here,
+// because it allows a burst of 100 retries. The bucket matters with many keys, which "make
+// simulate" covers.
 func simulateOutage(limiter workqueue.TypedRateLimiter[string], outage time.Duration) recovery {
 	const key = "prod/payments"
 	var elapsed time.Duration
