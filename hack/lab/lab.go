@@ -22,29 +22,30 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
-// The objects with which each part begins.
+// The names of the objects that exist at the start of each part.
 const (
 	web      = "web"
 	firstPod = "web-0"
 )
 
-// lab acts as a user of the cluster, and as the network between byhand and the API server.
+// lab runs the experiments on byhand, the example controller in docs/examples/byhand. It changes
+// objects as a user would, and injects faults between byhand and the API server.
 type lab struct {
 	control   *controlplane.ControlPlane
 	program   string // the path of byhand
-	namespace string // which run creates
+	namespace string // created by run
 	out       io.Writer
 	// patience returns how long to wait for byhand's next line before concluding that none will come.
 	patience func() time.Duration
 
 	client kubernetes.Interface // bypasses the proxy
 
-	// Each part has its own.
+	// Each part gets a new proxy and a new process.
 	proxy  *faultproxy.Proxy
 	byhand *process
 }
 
-// run plays the parts until one fails.
+// run runs the parts in order, and stops at the first part that fails.
 func (l *lab) run(ctx context.Context) error {
 	l.client = kubernetes.NewForConfigOrDie(l.control.Config())
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.namespace}}
@@ -90,10 +91,11 @@ func (l *lab) start() error {
 	return l.byhand.start(l.program, "-kubeconfig", kubeconfig, "-namespace", l.namespace)
 }
 
-// startQuietly starts byhand and waits until it is idle. It shows the output only if that fails.
+// startQuietly starts byhand and waits until it is idle. It prints byhand's output only if the
+// start fails.
 //
-// The Pods arrive before the ReplicaSets, so that even a byhand that does not wait for its caches starts well. That mistake
-// is for slowList to find.
+// It delays the list of ReplicaSets until the Pods have arrived, so that byhand starts correctly
+// even if it does not wait for its caches. Only the part slowList is meant to detect that mistake.
 func (l *lab) startQuietly(ctx context.Context) error {
 	release := l.holdLists("replicasets")
 	if err := l.start(); err != nil {
@@ -116,7 +118,8 @@ func (l *lab) await(ctx context.Context, text string) error {
 	return l.byhand.await(ctx, l.out, l.patience, text)
 }
 
-// awaitConverged shows byhand's output until it has seen this spec, and then has nothing to write.
+// awaitConverged shows byhand's output until byhand has read the given number of replicas from the
+// spec, and then reports that it has nothing to write.
 func (l *lab) awaitConverged(ctx context.Context, replicas int) error {
 	if err := l.await(ctx, fmt.Sprintf("%s=%d", reconcileReads, replicas)); err != nil {
 		return err
@@ -186,7 +189,8 @@ func (l *lab) deleteObjects(ctx context.Context) error {
 		l.pods().DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}))
 }
 
-// createObjects creates web as byhand would leave it: with one Pod, and a status that says so.
+// createObjects creates the ReplicaSet web in its converged state, with one Pod and a status that
+// counts the Pod.
 func (l *lab) createObjects(ctx context.Context) error {
 	labels := map[string]string{"app": web}
 	podSpec := corev1.PodSpec{Containers: []corev1.Container{{Name: "nginx", Image: "nginx"}}}

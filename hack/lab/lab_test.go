@@ -50,7 +50,8 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// exercise is what the page says: replacing before with after gives an output with these lines.
+// exercise is an exercise of docs/pipeline.md. Replacing before with after in byhand's source must
+// make the lab print the lines in output.
 type exercise struct{ before, after, output string }
 
 func exercises(t *testing.T, page string) (all []exercise) {
@@ -71,9 +72,11 @@ func exercises(t *testing.T, page string) (all []exercise) {
 	return all
 }
 
-// runLab returns the normalized output of "make lab" for a byhand with this source.
+// runLab runs the lab on a byhand that is built from source, and returns the normalized output.
 //
-// On a busy machine a pause proves nothing. So byhand counts as silent only where the predicted output says so.
+// On a busy machine, a pause in byhand's output does not mean that byhand is done. The lab
+// therefore uses a short timeout only at the point where the predicted output says that byhand
+// falls silent.
 func runLab(t *testing.T, control *controlplane.ControlPlane, namespace, source, predicted string) string {
 	var out strings.Builder
 	output := func() string { return normalize(strings.ReplaceAll(out.String(), namespace+"/", "lab/")) }
@@ -125,8 +128,8 @@ func normalize(output string) string {
 	return regexp.MustCompile(`resourceVersion \d+`).ReplaceAllString(output, "resourceVersion N")
 }
 
-// hasLines reports whether output has the lines of excerpt in the same order, with any others between them. It skips a line
-// of the excerpt that is empty or only an ellipsis.
+// hasLines reports whether output contains the lines of excerpt in the same order. Other lines can
+// appear between them. Lines of excerpt that are empty or only an ellipsis are ignored.
 func hasLines(output, excerpt string) bool {
 	for line := range strings.Lines(excerpt) {
 		if strings.Trim(line, " …\n") == "" {

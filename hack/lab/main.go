@@ -1,13 +1,18 @@
-// Command lab runs docs/examples/byhand on a control plane of its own, and leaves nothing behind:
+// Command lab runs the example controller docs/examples/byhand on a local control plane, and cleans
+// up when it exits:
 //
 //	make lab
 //
-// It makes one change and shows byhand's output, and then does the same under four faults. After each part it asks the API
-// server whether byhand has done its job, and it stops at the first part that fails. docs/pipeline.md has an exercise for each.
+// The lab has six parts. The first part scales a ReplicaSet and shows byhand's output, and each of
+// the other parts injects a fault. After each part, the lab checks on the API server that byhand
+// has done its job. It stops at the first part that fails. docs/pipeline.md has an exercise for
+// each part.
 //
-// parts.go has the six parts, lab.go the helpers that they share, and process.go runs byhand and reads its output.
+// parts.go defines the parts, lab.go holds their shared helpers, and process.go runs byhand and
+// reads its output.
 //
-// The lab follows byhand by its output, so it gives up on a version that no longer prints the lines that parts.go names.
+// The lab tracks byhand's progress by reading its output. It fails if byhand no longer prints the
+// texts that parts.go lists.
 package main
 
 import (
@@ -42,7 +47,7 @@ func run(ctx context.Context) error {
 
 	l := &lab{
 		control:   control,
-		program:   "bin/byhand", // which make has compiled
+		program:   "bin/byhand", // compiled by make
 		namespace: "lab",
 		out:       os.Stdout,
 		patience:  func() time.Duration { return 5 * time.Second },
@@ -50,7 +55,8 @@ func run(ctx context.Context) error {
 	return l.run(ctx)
 }
 
-// controlPlaneConfig turns off the API server's own cache. A list from there can be out of date, and then runs would differ.
+// controlPlaneConfig returns a configuration that turns off the API server's watch cache. A list
+// from that cache can be stale, which would make the output differ between runs.
 func controlPlaneConfig() controlplane.Config {
 	return controlplane.Config{ExtraAPIServerArgs: []string{"--watch-cache=false"}}
 }

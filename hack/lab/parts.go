@@ -12,7 +12,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
-// What the lab waits for in byhand's output.
+// The texts that the lab waits for in byhand's output.
 const (
 	listsPods      = "lists pods"
 	watches        = "ListerWatcher  watches"
@@ -23,10 +23,12 @@ const (
 	nothingToWrite = "has nothing to write"
 )
 
-// delay is how long a slow list or watch is held back, once byhand has all that it needs to make its mistake.
+// delay is how long the lab continues to hold back a list or a watch after byhand has received its
+// other events. This gives a broken byhand the time to make its mistake.
 const delay = time.Second
 
-// part is one experiment. It begins with the ReplicaSet web, which wants one Pod and has it, and before byhand has started.
+// part is one experiment of the lab. When play is called, the ReplicaSet web has the one Pod that
+// it wants, and byhand is not running yet.
 type part struct {
 	title string
 	play  func(context.Context) error

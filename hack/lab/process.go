@@ -17,10 +17,10 @@ import (
 
 var errSilent = errors.New("byhand has fallen silent")
 
-// process is one run of byhand. Its zero value has not started.
+// process is one run of byhand. The zero value is a process that has not started.
 type process struct {
 	cmd   *exec.Cmd
-	lines chan string // of its output; closed when it exits
+	lines chan string // the lines of output; closed when the process exits
 }
 
 func (p *process) start(program string, args ...string) error {
@@ -46,15 +46,17 @@ func (p *process) start(program string, args ...string) error {
 	return nil
 }
 
-// stop kills the process, because one that a learner has broken may never end by itself.
+// stop kills the process. It does not ask for a graceful exit, because a learner's edits can make
+// byhand hang.
 func (p *process) stop() {
 	if p.cmd == nil {
 		return
 	}
 	_ = p.cmd.Process.Kill() // fails only if it has exited
-	for range p.lines {      // lets the goroutine that reads them end
+	// Drain the channel, so that the goroutine that reads the output can exit.
+	for range p.lines {
 	}
-	_ = p.cmd.Wait() // says that it was killed
+	_ = p.cmd.Wait() // only reports that the process was killed
 }
 
 // await copies the output to out until each of the texts has appeared, in any order.
