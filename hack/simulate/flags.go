@@ -54,7 +54,8 @@ type config struct {
 	plotFile     string
 }
 
-// parseFlags returns flag.ErrHelp after it has written the usage to out.
+// parseFlags parses and validates the command line. For -h, it writes the usage to out and returns
+// flag.ErrHelp.
 func parseFlags(args []string, out io.Writer) (*config, error) {
 	c, flags := &config{}, flag.NewFlagSet("simulate", flag.ContinueOnError)
 	var keys []string

@@ -10,9 +10,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
-// group describes keys that behave alike. usage explains the fields.
+// group describes a set of keys that behave alike. The constant usage explains the fields.
 type group struct {
-	flag string // from which it was parsed
+	flag string // the value of --keys that the group was parsed from
 
 	count, namespaces int
 	namespace         string

@@ -1,14 +1,15 @@
-// Command simulate runs a workload on Steadwatch's queue and on client-go's, and prints how both do. The queues are the
-// real ones, on a fake clock, so half an hour takes seconds. docs/queue.md has examples, and "make simulate ARGS=-h"
-// lists the flags.
+// Command simulate runs a workload on Steadwatch's queue and on client-go's queue, and prints the
+// results side by side. It runs the real queue code on a fake clock, so simulating half an hour
+// takes seconds. docs/queue.md has examples, and "make simulate ARGS=-h" lists the flags.
 //
-// flags.go and group.go read the settings and the workload, simulation.go runs it on each queue of queues.go, and
-// report.go and plot.go show the results.
+// flags.go and group.go parse the settings and the workload. simulation.go runs the workload on
+// each of the queues in queues.go. report.go and plot.go show the results.
 //
 // # Limits
 //
-// A reconcile only holds its worker for some time. There is no CPU and no API server, so it does not get slower when
-// there are more workers. The jitter of retries cannot be seeded, so results vary a little between runs.
+// A simulated reconcile only occupies its worker for a fixed time. CPU and the API server are not
+// modeled, so a reconcile does not get slower with more workers. The jitter of retries cannot be
+// seeded, so results vary a little between runs.
 package main
 
 import (
@@ -31,7 +32,8 @@ func main() {
 		os.Exit(2)
 	}
 
-	// Only testing/synctest can fake the clock of code that calls time.Now, as both queues do, and it needs a testing.T.
+	// Both queues call time.Now. Only testing/synctest can fake that clock, and it needs a
+	// testing.T.
 	runAsTest(func(t *testing.T) {
 		if err := run(t, c, os.Stdout); err != nil {
 			fmt.Fprintln(os.Stderr, "error:", err)

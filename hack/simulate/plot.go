@@ -17,10 +17,11 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// maxPoints is about how many points a line has at most.
+// maxPoints is the approximate maximum number of points in a line.
 const maxPoints = 360
 
-// savePlot draws panels above each other, with a line for each queue.
+// savePlot writes the plot to c.plotFile. The plot is a column of panels, each with one line for
+// each queue.
 func savePlot(c *config, peer, ours *result) error {
 	plot.DefaultFont.Variant = "Sans" // plot.New reads its font only from this variable
 	panels := [][]*plot.Plot{
@@ -75,7 +76,8 @@ func panel(c *config, title string, peer, ours plotter.XYs) *plot.Plot {
 	return p
 }
 
-// roundTicks returns at most seven ticks from 0 to highest, which are 1, 2 or 5 times a power of ten apart.
+// roundTicks returns at most seven ticks from 0 to highest. The distance between two ticks is 1, 2
+// or 5 times a power of ten.
 func roundTicks(highest float64) (ticks plot.ConstantTicks) {
 	if highest <= 0 {
 		return nil

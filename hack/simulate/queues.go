@@ -11,7 +11,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
-// A queueRunner passes the function that enqueues a key to feed, and then runs workers until ctx is canceled.
+// A queueRunner creates a queue and runs its workers until ctx is canceled. Before it starts the
+// workers, it calls feed with a function that enqueues a key.
 type queueRunner func(ctx context.Context, o controller.Options, feed func(addFunc), reconcile controller.ReconcileFunc)
 
 type addFunc func(cache.ObjectName, controller.Priority)
@@ -23,7 +24,8 @@ func runSteadwatch(ctx context.Context, o controller.Options, feed func(addFunc)
 	_ = queue.Run(silent, reconcile) // fails only for a handler with an unknown index, and there is no handler
 }
 
-// runClientGo is the worker loop of k8s.io/sample-controller, with a timeout and RequeueAfter.
+// runClientGo is the queueRunner for client-go's work queue. It uses the worker loop of
+// k8s.io/sample-controller, extended with a timeout and RequeueAfter.
 func runClientGo(ctx context.Context, o controller.Options, feed func(addFunc), reconcile controller.ReconcileFunc) {
 	queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]())
 	feed(func(key cache.ObjectName, _ controller.Priority) { queue.Add(key) })

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// row is one line of the report. It gives its value for either queue.
+// row is one line of the report. Its value function formats the cell for the result of one queue.
 type row struct {
 	label string
 	value func(*result) string

@@ -15,17 +15,20 @@ import (
 
 var errDependencyDown = errors.New("the dependency is down")
 
-// result is how one queue has done with the workload. All times count from the start.
+// result holds the measurements for one queue. All times are relative to the start of the
+// simulation.
 type result struct {
 	groups []groupResult
 	edits  []editResult
 }
 
 type groupResult struct {
-	converged       []time.Duration // when each key first succeeded, in ascending order
-	reconciles      []int           // how many began in each second
-	workerTime      time.Duration
-	longestInterval time.Duration // between the starts of two reconciles of a key, or from its last one to the end
+	converged  []time.Duration // when each key first succeeded, in ascending order
+	reconciles []int           // how many reconciles started in each second
+	workerTime time.Duration
+	// longestInterval is the longest time between the starts of two reconciles of a key, or between
+	// the start of a key's last reconcile and the end of the simulation.
+	longestInterval time.Duration
 }
 
 type editResult struct {
@@ -88,8 +91,9 @@ func (s *simulation) enqueueObjects(random *rand.Rand, add addFunc) {
 	}
 }
 
-// namespaceOf returns the namespace of the nth key. Groups with the same namespace field share their namespaces, even if
-// they are spread over different numbers of them.
+// namespaceOf returns the namespace of the group's nth key, such as "default-0". Groups with the
+// same namespace field share namespaces, even if they are spread over different numbers of
+// namespaces.
 func (g group) namespaceOf(n int) string { return fmt.Sprint(g.namespace, "-", n%g.namespaces) }
 
 func (s *simulation) scheduleEdits(random *rand.Rand, add addFunc) {
@@ -167,7 +171,8 @@ func (s *simulation) recordEnd(o *object, err error) {
 	}
 }
 
-// endInterval records the time since the last reconcile of o began, if there was one.
+// endInterval updates the group's longestInterval with the time since the last reconcile of o
+// started. It does nothing if o was never reconciled.
 func (s *simulation) endInterval(o *object) {
 	if r := &s.result.groups[o.group]; !o.lastStart.IsZero() {
 		r.longestInterval = max(r.longestInterval, time.Since(o.lastStart))

@@ -125,7 +125,8 @@ func TestPlot(t *testing.T) {
 	}
 }
 
-// main runs a test without "go test".
+// main uses package testing to get a fake clock. The output of that package, such as PASS, must not
+// appear.
 func TestProgramPrintsOnlyTheReport(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it links the program")
