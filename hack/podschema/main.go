@@ -1,11 +1,12 @@
-// Command podschema adjusts the schema of spec.template, spec.strategy and spec.ports in the generated WebApp CRD, in place.
-// Markers cannot do that, because the types belong to Kubernetes. hack/update-codegen.sh runs it after controller-gen:
+// Command podschema adjusts the schema of spec.template, spec.strategy and spec.ports in the
+// generated WebApp CRD, in place. Kubebuilder markers cannot make these changes, because the Go
+// types belong to Kubernetes. hack/update-codegen.sh runs podschema after controller-gen:
 //
 //	go run -C hack ./podschema ../manifests/crd/platform.tejo.dev_webapps.yaml
 //
 // # Limits
 //
-// It knows the layout of that one CRD, and panics if a field that it changes is gone.
+// The command works only for the WebApp CRD, and panics if a field that it changes is missing.
 package main
 
 import (
@@ -105,8 +106,9 @@ func adjustRecursively(schema object) {
 // quantityPattern matches the strings that resource.ParseQuantity accepts, with a bounded exponent.
 const quantityPattern = `^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$`
 
-// replaceQuantity makes the schema of a quantity accept "cpu: 0.5", as a Deployment does. A CRD has no type for "number or
-// string". So it allows every type, and rules out booleans, objects and arrays with constraints that none of them meets.
+// replaceQuantity makes the schema of a quantity accept "cpu: 0.5", as a Deployment does. A CRD has
+// no type for "number or string". The new schema therefore allows every type, and rejects booleans,
+// objects and arrays with constraints that are impossible to meet.
 func replaceQuantity(schema object) {
 	clear(schema)
 	schema["x-kubernetes-preserve-unknown-fields"] = true
@@ -117,9 +119,10 @@ func replaceQuantity(schema object) {
 	schema["minItems"], schema["maxItems"] = 1, 0
 }
 
-// maxItems bounds each list of structs in a template. An empty struct takes three bytes of JSON and up to hundreds in memory,
-// so without a bound, a few objects would exhaust the controller's memory.
-// No real application comes near these bounds.
+// maxItems returns the maximum length for the list of structs with the given field name in a pod
+// template. An empty struct takes three bytes of JSON, but up to hundreds of bytes in memory.
+// Without a limit, a few objects could exhaust the controller's memory. No real application comes
+// near these limits.
 func maxItems(list string) int {
 	switch list {
 	case "env":
