@@ -62,8 +62,9 @@ func (b *builder) buildIndex() (index v1.ImageIndex, binaries [][]byte, err erro
 	return index, binaries, nil
 }
 
-// buildImage returns an image without a base. The controller connects only to the API server, whose CA certificate
-// is mounted with the service account token.
+// buildImage returns an image that contains only the binary. No base image with CA certificates is
+// needed, because the controller connects only to the API server. That server's CA certificate is
+// mounted with the service account token.
 func buildImage(binary []byte, config *v1.ConfigFile) (v1.Image, error) {
 	var content bytes.Buffer
 	archive := tar.NewWriter(&content)

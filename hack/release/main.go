@@ -1,7 +1,8 @@
-// Command release builds the image, the manifests and the other release artifacts without a container daemon. It runs
-// in the root of the repository, for "make image", "make deploy" and "make release".
+// Command release builds the image, the manifests and the other release artifacts without a
+// container daemon. "make image", "make deploy" and "make release" run it in the root of the
+// repository.
 //
-// Its output depends only on the source, the flags and the Go version.
+// Its output is reproducible, and depends only on the source, the flags and the Go version.
 package main
 
 import (
@@ -18,7 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 )
 
-// placeholder is the image in manifests/.
+// placeholder is the image name in manifests/, which is replaced with the name of the real image.
 const placeholder = "registry.example/steadwatch/controller"
 
 func main() {
@@ -46,7 +47,8 @@ type builder struct {
 	platforms []string // of the image, such as linux/arm64
 }
 
-// newBuilder checks the name of the image. Its tag and the version each default to the other.
+// newBuilder validates the image name and returns a builder. The image's tag defaults to the
+// version, and the version defaults to the tag. If neither is set, both are "dev".
 func newBuilder(image, version string, platforms []string) (*builder, error) {
 	tag, err := name.NewTag(image, name.WithDefaultRegistry(""), name.WithDefaultTag(cmp.Or(version, "dev")))
 	if err != nil || tag.RegistryStr() == "" {
@@ -72,7 +74,8 @@ func (b *builder) run(args []string) error {
 	return errors.New("usage: release [FLAGS] image | deploy OVERLAY... | release DIRECTORY")
 }
 
-// deploy pushes the image and applies the overlays with its digest. The steps that can fail quickly come first.
+// deploy pushes the image and applies the kustomize overlays, with the image pinned to its digest.
+// It builds the overlays first, so that a mistake in them is reported before the slow image build.
 func (b *builder) deploy(overlays []string) error {
 	var documents []string
 	for _, overlay := range overlays {
