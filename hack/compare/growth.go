@@ -42,8 +42,9 @@ func compareGrowth() {
 	check(file.Close())
 }
 
-// relistPeakRSS starts the operator behind a proxy, which then fails every watch with 410 Gone. All informers relist at
-// once, and again after each backoff.
+// relistPeakRSS returns the operator's peak RSS when all its informers relist at once. It starts
+// the operator behind a proxy, which then fails every watch with 410 Gone. The informers relist
+// again after each backoff.
 func (o *operator) relistPeakRSS(n int) float64 {
 	proxy, kubeconfig := must(faultproxy.Start(o.Config())), filepath.Join(o.Dir(), "proxy-kubeconfig")
 	defer proxy.Close()

@@ -22,7 +22,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// What an informer caches, as the tables name it.
+// The kinds of objects that an informer caches, with the names that the tables use.
 const (
 	pods            = "Pods"
 	transformedPods = "Pods with a Transform"
@@ -62,7 +62,7 @@ func compareInformers() {
 	checks.print("One consistency check", kinds, elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS, requests)
 }
 
-// measureCheck has the informer of p check its consistency once.
+// measureCheck triggers one consistency check in the informer of p, and returns its cost.
 func (c *cluster) measureCheck(p *process) sample {
 	serverFirst := c.scrapeServer()
 	var serverLast []byte

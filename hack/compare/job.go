@@ -21,7 +21,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
-// compareJob takes each contender through the life of a WebApp controller.
+// compareJob measures each WebApp controller in four phases: creating all children, restarting,
+// handling a ConfigMap change that rolls half of the WebApps (the storm), and being idle.
 func compareJob() {
 	n := *webApps
 	all := runJob(n, *rounds, "steadwatch,update,apply", func(o *operator, all results) {
@@ -41,8 +42,9 @@ func compareJob() {
 		elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS, requests, writes, editLatency)
 }
 
-// runJob measures, for each contender, one process that finds n new WebApps and a second one that finds them
-// reconciled. morePhases continues with the second one. Each contender starts from the same snapshot of etcd.
+// runJob measures two processes for each contender. The first process finds n new WebApps, and the
+// second process finds them already reconciled. runJob then calls morePhases while the second
+// process is still running. Each contender starts from the same snapshot of etcd.
 func runJob(n, rounds int, defaultContenders string, morePhases func(*operator, results)) results {
 	o, all := &operator{cluster: startCluster(), metricsAddress: freeAddress(), debugAddress: freeAddress()}, results{}
 	defer o.Stop()
@@ -100,7 +102,8 @@ func (c *cluster) editDuringStorm() time.Duration {
 	return time.Since(began)
 }
 
-// verify checks that n WebApps have their children, finalizer and status, and counts the updates of Deployments.
+// verify panics unless n WebApps have their children, finalizer and status, and the Deployments
+// were updated the given number of times in total.
 func (c *cluster) verify(n, updates int) {
 	type counts struct{ webApps, deployments, services, updates int }
 	children := metav1.ListOptions{LabelSelector: "platform.tejo.dev/webapp"}
@@ -142,7 +145,7 @@ func (o *operator) verifyPodSpec() {
 
 func freeAddress() string { return "127.0.0.1:" + must(controlplane.FreePort()) }
 
-// command returns what runs the current contender.
+// command returns the program and the arguments that run the current contender.
 func (o *operator) command() (program string, args []string) {
 	switch o.name {
 	case ours:
@@ -155,7 +158,8 @@ func (o *operator) command() (program string, args []string) {
 	panic("-contenders: want steadwatch, update or apply")
 }
 
-// measureStart replaces the process with a new one, which has default flags except for its addresses and args.
+// measureStart replaces the operator's process with a new process, and measures it until it has
+// reconciled n WebApps. The process uses default flags, except for its addresses and args.
 func (o *operator) measureStart(phase string, n int, args ...string) sample {
 	program, ownArgs := o.command()
 	args = slices.Concat(ownArgs, args, []string{"--metrics-bind-address=" + o.metricsAddress})
@@ -166,8 +170,9 @@ func (o *operator) measureStart(phase string, n int, args ...string) sample {
 	return r
 }
 
-// measure returns the cost of trigger, until the operator has done at least so many reconciles and its queue is empty.
-// Requests are all that the client counts, those for Leases included.
+// measure calls trigger, and returns the cost until the operator has done at least the given number
+// of reconciles and its queue is empty. The request count comes from the client's metrics, and
+// includes requests for Leases.
 func (o *operator) measure(phase string, reconciles int, trigger func()) sample {
 	if o.name == ours && *profiles != "" {
 		stop := make(chan struct{})

@@ -1,23 +1,26 @@
-// Command compare benchmarks Steadwatch beside client-go and controller-runtime, on a real API server.
+// Command compare benchmarks Steadwatch against client-go and controller-runtime, on a real API
+// server.
 //
 //	make compare                                       # all parts
-//	make compare ARGS="-webapps 200 -rounds 1 job"     # flags, then any of: job growth informer shards
+//	make compare ARGS="-webapps 200 -rounds 1 job"     # flags, then the parts to run
 //
-// In each round, every contender runs once as a fresh process. Each measurement is logged to
-// stderr. Markdown tables go to stdout, and show the median and the range of the rounds for each
-// figure and for each ratio to a peer. docs/performance.md explains the figures.
+// The parts are job, growth, informer and shards. In each round, every contender (an implementation
+// that is measured) runs once as a new process. Each measurement is logged to stderr. Markdown
+// tables go to stdout. They show the median and the range over all rounds, for each figure and for
+// the ratio of Steadwatch to each other contender. docs/performance.md explains the figures.
 //
 // The working directory must be the root of the repository, with the contenders in bin/. CPU time
 // and peak RSS come from /proc, so the command needs Linux. Keep the machine otherwise idle.
 //
-// Each part has a file of its name. servers.go checks how the API server was compiled, measure.go
-// starts the contenders and measures them, stats.go summarizes the rounds, and report.go prints the
-// tables.
+// Each part is implemented in the file with the same name. servers.go checks how the API server was
+// compiled, measure.go starts the contenders and measures them, stats.go summarizes the rounds, and
+// report.go prints the tables.
 //
 // # Limits
 //
-// Clients, kube-apiserver and etcd share the machine, and etcd does not fsync. Clients are administrators, whom API
-// Priority and Fairness exempts. No Deployment controller runs, so children never report a status.
+// The clients, kube-apiserver and etcd share one machine, and etcd does not fsync. The clients are
+// administrators, so they are exempt from API Priority and Fairness. No Deployment controller runs,
+// so children never report a status.
 package main
 
 import (
@@ -101,7 +104,7 @@ func check(err error) {
 	}
 }
 
-// must returns value, or ends the benchmark as check does.
+// must returns value if err is nil, and otherwise panics.
 func must[T any](value T, err error) T {
 	check(err)
 	return value

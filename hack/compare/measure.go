@@ -28,7 +28,7 @@ type process struct {
 	stdout *bufio.Reader
 }
 
-// start runs a program against the cluster. bin/compare.log has the stderr of the latest one.
+// start runs a program against the cluster. The program's stderr overwrites bin/compare.log.
 func (c *cluster) start(program string, args ...string) *process {
 	logFile := must(os.Create("bin/compare.log"))
 	defer logFile.Close()
@@ -43,12 +43,13 @@ func (c *cluster) start(program string, args ...string) *process {
 func (p *process) stop() {
 	if p != nil {
 		_ = p.Process.Signal(syscall.SIGTERM) // it may have exited already
-		_ = p.Wait()                          // which may report the signal
+		_ = p.Wait()                          // the error may only report the signal
 	}
 }
 
-// settle waits until the process is quiet and done returns true, and returns its usage when it was last busy.
-// done is called only on a quiet process, normally once, so it can scrape metrics without distorting the result.
+// settle waits until the process is quiet and done returns true. It returns the usage at the time
+// when the process was last busy. done is called only while the process is quiet, normally once, so
+// done can scrape metrics without distorting the result.
 func (c *cluster) settle(p *process, done func() bool) sample {
 	for range 100 {
 		usage := c.waitUntilQuiet(p)
@@ -60,8 +61,9 @@ func (c *cluster) settle(p *process, done func() bool) sample {
 	panic("the contender does not finish: see bin/compare.log")
 }
 
-// waitUntilQuiet returns the usage of a process when it was last busy. Busy means more than 2 ms of CPU time in an interval,
-// which allows for a Lease renewal. It returns 30 intervals after the start of the last such one.
+// waitUntilQuiet waits until the process has not been busy for about 30 intervals of 25 ms, and
+// returns the usage at the time when it was last busy. The process is busy if it uses more than 2
+// ms of CPU time in an interval. A Lease renewal stays below that threshold.
 func (c *cluster) waitUntilQuiet(p *process) sample {
 	const interval, busySeconds, intervals = 25 * time.Millisecond, 0.002, 30
 	usage := c.usage(p)
@@ -78,7 +80,8 @@ func (c *cluster) waitUntilQuiet(p *process) sample {
 	return usage
 }
 
-// usage reads the clock and /proc. p is nil for a process that is about to start.
+// usage returns the current time, and the CPU time and peak RSS from /proc. p is nil for a process
+// that is about to start.
 func (c *cluster) usage(p *process) sample {
 	r := sample{elapsed: float64(time.Now().UnixMicro()) / 1e6, clientCPU: 0, serverCPU: cpuSeconds(c.APIServerPID())}
 	if p != nil {
@@ -88,7 +91,8 @@ func (c *cluster) usage(p *process) sample {
 	return r
 }
 
-// cpuSeconds adds up the threads of a process, because /proc/PID/stat counts only in steps of 10 ms.
+// cpuSeconds returns the CPU time of a process. It adds up the times of the threads, because
+// /proc/PID/stat counts only in steps of 10 ms.
 func cpuSeconds(pid int) (total float64) {
 	for _, file := range must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))) {
 		var nanoseconds float64

@@ -34,7 +34,8 @@ func compareShards() {
 	all.print("Three shards, with a Reconcile that waits 100 ms", []string{"from process start"}, throughput)
 }
 
-// measureShards measures from the start of the processes until each has reconciled its share of n objects.
+// measureShards starts one process for each shard, and returns the throughput until the processes
+// have reconciled all n objects.
 func (c *cluster) measureShards(n int, shards ...string) sample {
 	began, reconciled := time.Now(), map[string]bool{}
 	processes := make([]*process, len(shards))

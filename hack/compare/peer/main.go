@@ -1,8 +1,9 @@
-// Command peer is the WebApp controller on controller-runtime, for the benchmarks to compare with.
+// Command peer implements the WebApp controller on controller-runtime, so that the benchmarks can
+// compare Steadwatch with it.
 //
-// Like our controller, the peer has leader election, four workers and no client-side rate limit,
-// and writes a finalizer, two children and a status. Its pods get the same default readiness probe
-// and preStop hook. The peer strips managedFields from its cache and ignores its own status
+// Like Steadwatch's controller, the peer uses leader election, four workers and no client-side rate
+// limit. It writes a finalizer, two children and a status. Its pods get the same default readiness
+// probe and preStop hook. The peer strips managedFields from its cache and ignores its own status
 // updates. It does not implement spec.template, draining, Events or ApplicationRoutes.
 package main
 
@@ -98,7 +99,8 @@ func (r reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.R
 	return ctrl.Result{}, r.Status().Update(ctx, app)
 }
 
-// writeChildren sets single fields and keeps the API server's defaults, so that CreateOrUpdate skips needless writes.
+// writeChildren writes the Deployment and the Service of a WebApp. It sets individual fields and
+// keeps the API server's defaults, so that CreateOrUpdate skips needless writes.
 func (r reconciler) writeChildren(ctx context.Context, app *v1alpha1.WebApp, config *corev1.ConfigMap) error {
 	selector := map[string]string{webAppLabel: app.Name}
 	labels := map[string]string{webAppLabel: app.Name, "app.kubernetes.io/name": app.Name, "app.kubernetes.io/managed-by": "peer"}
@@ -129,7 +131,9 @@ func (r reconciler) writeChildren(ctx context.Context, app *v1alpha1.WebApp, con
 	}))
 }
 
-// write applies a typed object rather than an apply configuration, so that both modes share the mutate functions.
+// write writes a child with CreateOrUpdate, or with server-side apply if -apply is set. It applies
+// a typed object rather than an apply configuration, so that both modes can use the same mutate
+// function.
 func (r reconciler) write(ctx context.Context, o client.Object, mutate func() error) error {
 	if !*apply {
 		_, err := ctrl.CreateOrUpdate(ctx, r.Client, o, mutate)
