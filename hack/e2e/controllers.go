@@ -45,7 +45,8 @@ func (f *Fixture) StartControllers() {
 	f.startControllersWith(f.ControlPlane.Config())
 }
 
-// startControllersWith is StartControllers for another way to the API server, such as a proxy. Events bypass it.
+// startControllersWith is like StartControllers, but the controllers connect with the given config,
+// for example through a proxy. Kubernetes Events are still sent directly.
 func (f *Fixture) startControllersWith(server *rest.Config) {
 	f.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -89,7 +90,8 @@ func (f *Fixture) StopControllers() {
 	}
 }
 
-// RestartControllers also drops the events that handlers have yet to receive, and resets the count of reads.
+// RestartControllers stops the controllers and starts them again. This drops the events that the
+// handlers have not received yet, and resets the count of reads.
 func (f *Fixture) RestartControllers() {
 	f.Helper()
 	f.StopControllers()
@@ -97,7 +99,8 @@ func (f *Fixture) RestartControllers() {
 	f.StartControllers()
 }
 
-// RequestLog records the requests for single objects in the fixture's namespace.
+// RequestLog records the controllers' requests in the fixture's namespace, except for lists and
+// watches.
 type RequestLog struct {
 	mu       sync.Mutex
 	writes   []string // such as "PATCH deployments/web 200"
@@ -126,7 +129,8 @@ func (l *RequestLog) peek() (writes []string, accepted int) {
 	return slices.Clone(l.writes), l.accepted
 }
 
-// SetFault has fault called before each request of the controllers. If it returns an error, the request fails with it.
+// SetFault sets a function that is called before each request of the controllers. If the function
+// returns an error, the request fails with that error.
 func (f *Fixture) SetFault(fault func(*http.Request) error) {
 	f.Requests.mu.Lock()
 	defer f.Requests.mu.Unlock()
@@ -137,7 +141,8 @@ func IsPatchOf(r *http.Request, object string) bool {
 	return r.Method == http.MethodPatch && strings.HasSuffix(r.URL.Path, "/"+object)
 }
 
-// logRequest is the interceptor that fills f.requests, and injects the fault of SetFault.
+// logRequest is the Interceptor that records requests in f.Requests. It also injects the fault that
+// SetFault has set.
 func (f *Fixture) logRequest(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 	l := &f.Requests
 	l.mu.Lock()
@@ -178,7 +183,8 @@ func (f *Fixture) WaitUntilIdle() {
 	f.waitForQueues()
 }
 
-// compareCache returns nil if the informer has the same versions as the API server.
+// compareCache returns nil if the informer's cache holds the same objects and resourceVersions as
+// the API server.
 func compareCache(ctx context.Context, client metadata.Interface, i *informer.Informer) error {
 	if i.CRDNotInstalled() {
 		return nil
@@ -201,7 +207,8 @@ func compareCache(ctx context.Context, client metadata.Interface, i *informer.In
 	return nil
 }
 
-// waitForQueues waits until every key is done, waits for its retry, or has failed for good.
+// waitForQueues waits until every key is done, is waiting for a retry, or has failed with a
+// terminal error.
 func (f *Fixture) waitForQueues() {
 	f.Helper()
 	poll.Eventually(f, "the queues to be idle", func() error {
@@ -216,18 +223,22 @@ func (f *Fixture) waitForQueues() {
 	})
 }
 
-// DiscardWrites forgets the writes that have led to the current state. Unlike settle it causes no reconcile, so a
-// needless write is left for ExpectWrites to find. The controllers must have acted on the last change already.
+// DiscardWrites waits until the controllers are idle, and then forgets the recorded writes. Unlike
+// Settle, it triggers no reconcile, so a later ExpectWrites still detects a needless write. Call it
+// only after the controllers have acted on the last change.
 func (f *Fixture) DiscardWrites() {
 	f.Helper()
 	f.WaitUntilIdle()
 	f.Requests.takeWrites()
 }
 
-// Settle waits until the controllers have nothing left to write, and returns the writes since its last call.
+// Settle waits until the controllers have nothing left to write, and returns the writes since its
+// last call.
 //
-// It reconciles every object from current caches until that changes nothing. An event that reaches its handler later
-// can only repeat such a reconcile. To test that an event causes a reconcile, wait for its effect before calling settle.
+// It waits for the caches to catch up and reconciles every object, and repeats this until no write
+// succeeds. An event that reaches its handler later can only cause the same reconcile again. To
+// test that an event causes a reconcile, wait for the effect of that reconcile before calling
+// Settle.
 func (f *Fixture) Settle() []string {
 	f.Helper()
 	poll.Eventually(f, "the controllers to stop writing", func() error {
@@ -247,8 +258,8 @@ func (f *Fixture) Settle() []string {
 	return f.Requests.takeWrites()
 }
 
-// ExpectWrites waits until the controllers have made these writes by themselves, and checks that they make no others, not even
-// if every object is reconciled again.
+// ExpectWrites waits until the controllers have made the given writes without being triggered by
+// the test. It then reconciles every object again, and checks that there are no other writes.
 func (f *Fixture) ExpectWrites(want ...string) {
 	f.Helper()
 	poll.Eventually(f, "the writes", func() error {
@@ -262,8 +273,9 @@ func (f *Fixture) ExpectWrites(want ...string) {
 	}
 }
 
-// ExpectOneStatusPatch checks that an undecodable object was reported once. A second reconcile may come before the
-// watch has delivered that write. The API server rejects its patch, because of the resourceVersion.
+// ExpectOneStatusPatch checks that the status of an undecodable object was patched exactly once. It
+// ignores conflicts. A second reconcile can run before the watch delivers the first patch, and the
+// API server then rejects the second patch because of its stale resourceVersion.
 func (f *Fixture) ExpectOneStatusPatch(object string) {
 	f.Helper()
 	patch := "PATCH " + object + "/status "

@@ -1,7 +1,7 @@
 // Package e2e holds the fixtures of the end-to-end tests, which run on a real etcd and
 // kube-apiserver. The tests are in its subdirectories, one for each subject:
 //
-//	migrate           operators on controller-runtime or a generated factory that adopt the library
+//	migrate           migrating operators on controller-runtime or a generated factory
 //	applicationroute  the ApplicationRoute controller
 //	controller        the queue, its event handlers, and the detection of hot loops
 //	docs              the links of the docs, and the template for a new controller
@@ -13,8 +13,8 @@
 //	sweep             the sweeps of both controllers
 //	webapp            the WebApp controller
 //
-// Most tests run in parallel on the control plane that their package shares. Each test has a
-// [Fixture], which is a namespace of its own with clients for it:
+// Most tests run in parallel on a control plane that their package shares. Each test creates a
+// [Fixture], which holds a new namespace and clients for that namespace:
 //
 //	t.Parallel()
 //	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -26,7 +26,7 @@
 // runs the real cmd/controller. A test starts a control plane of its own only if it changes
 // something cluster-wide, or needs pods to run.
 //
-// A helper belongs here only if several subjects use it. All paths are relative to the directory of
-// a subject, so "../../.." is the root of the repository. Tests in files with the build tag "long"
-// take minutes, and "make test-long" runs them.
+// A helper belongs in this package only if several subdirectories use it. Tests run in their
+// subdirectory, so "../../.." is the root of the repository. Tests in files with the build tag
+// "long" take minutes, and "make test-long" runs them.
 package e2e

@@ -21,7 +21,8 @@ func (f *Fixture) WaitForEvent(reason string) {
 	})
 }
 
-// WaitForRevertEvent waits for a Warning about the owner of that kind.
+// WaitForRevertEvent waits for a Warning Event with the reason Reverted whose message contains
+// want. kind is the kind of the owner that the Event is about.
 func (f *Fixture) WaitForRevertEvent(kind, want string) {
 	f.Helper()
 	poll.Eventually(f, "the Event of a revert", func() error {

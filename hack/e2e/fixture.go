@@ -34,8 +34,9 @@ var (
 // end-to-end tests calls Main from its TestMain.
 func Main(m *testing.M) { os.Exit(sharedPlane.Main(m)) }
 
-// ControlPlaneConfig returns the configuration of the shared control plane. As on OpenShift,
-// whoever creates a child there needs a permission on the child's owner.
+// ControlPlaneConfig returns the configuration of the shared control plane. It enables the
+// admission plugin OwnerReferencesPermissionEnforcement, as OpenShift does. A client that creates a
+// child then needs a permission on the child's owner.
 func ControlPlaneConfig() controlplane.Config {
 	return controlplane.Config{ExtraAPIServerArgs: []string{"--enable-admission-plugins=OwnerReferencesPermissionEnforcement"}}
 }
@@ -55,8 +56,8 @@ func SharedControlPlane(t testing.TB) *controlplane.ControlPlane {
 	return control
 }
 
-// InstallCRDs installs what the controllers need. The schema of the ApplicationRoutes accepts everything, as an older one
-// may have done.
+// InstallCRDs installs the CRDs that the controllers need, and creates the Gateway "public". The
+// ApplicationRoute CRD has a schema that accepts everything, like a lax schema of an older release.
 func InstallCRDs(t testing.TB, control *controlplane.ControlPlane) {
 	t.Helper()
 	for _, file := range append(GatewayCRDs(t), "../testdata/loose-crd.yaml", "../../../manifests/crd/platform.tejo.dev_webapps.yaml") {
@@ -67,7 +68,8 @@ func InstallCRDs(t testing.TB, control *controlplane.ControlPlane) {
 	CreateGateway(t, control, "public")
 }
 
-// Fixture is a test's namespace, with clients for it. Methods that take no name are about the objects named "web".
+// Fixture holds a test's namespace and clients for that namespace. Methods that take no object name
+// act on the objects named "web".
 type Fixture struct {
 	*testing.T
 	ControlPlane *controlplane.ControlPlane
@@ -78,7 +80,7 @@ type Fixture struct {
 	Env          []string                 // added to the environment of RunBinary
 	RouteOptions applicationroute.Options // for the next StartControllers
 	Controllers  *Controllers             // nil unless they run in this process
-	Requests     RequestLog               // of those controllers
+	Requests     RequestLog               // the requests of Controllers
 }
 
 // NewFixture creates a namespace. It starts no controller.
@@ -95,7 +97,8 @@ func NewFixture(t *testing.T, control *controlplane.ControlPlane) *Fixture {
 	return f
 }
 
-// UseNamespace moves the fixture to a namespace with a fixed name, such as one in the manifests. It does not create it.
+// UseNamespace switches the fixture to the given namespace, such as a namespace from the manifests.
+// It does not create the namespace.
 func (f *Fixture) UseNamespace(name string) {
 	f.Namespace = name
 	f.WebApps = versioned.NewForConfigOrDie(f.ControlPlane.Config()).PlatformV1alpha1().WebApps(name)
@@ -127,7 +130,8 @@ func (f *Fixture) Intercepted(intercept Interceptor) *rest.Config {
 	return config
 }
 
-// Interceptor answers a request, which it may change and pass on to next.
+// Interceptor handles an HTTP request. It can respond itself, or pass the request to next, possibly
+// after changing it.
 type Interceptor func(r *http.Request, next http.RoundTripper) (*http.Response, error)
 
 func (intercept Interceptor) Wrap(next http.RoundTripper) http.RoundTripper {

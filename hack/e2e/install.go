@@ -34,7 +34,8 @@ func (f *Fixture) WaitForFlowSchema() (uid string) {
 	return string(schema.UID)
 }
 
-// NewNamespacedInstall returns team-a of a control plane of its own with manifests/namespaced. No controller runs yet.
+// NewNamespacedInstall starts a new control plane, installs manifests/namespaced, and returns a
+// fixture for the namespace team-a. It starts no controller.
 func NewNamespacedInstall(t *testing.T) *Fixture {
 	t.Helper()
 	control := controlplane.ForTest(t, ControlPlaneConfig())
@@ -45,8 +46,9 @@ func NewNamespacedInstall(t *testing.T) *Fixture {
 	return f
 }
 
-// WaitForAuthorizer waits until the API server's authorizer, which reads from informers, has seen all changes to RBAC so
-// far. It writes one more object of each kind, and waits for those to take effect.
+// WaitForAuthorizer waits until the API server's authorizer, which reads from informers, has seen
+// all RBAC changes so far. It creates one more object of each RBAC kind, and waits until these
+// objects take effect.
 func (f *Fixture) WaitForAuthorizer() {
 	f.Helper()
 	user := "barrier-" + strings.ToLower(rand.Text())
@@ -74,7 +76,8 @@ subjects: [{kind: User, name: %[2]s}]`, role, user)))
 	}
 }
 
-// Install applies a folder with a kustomization, changed by a component unless that is "".
+// Install applies the kustomization in the directory resource. If component is not empty, that
+// kustomize component is included.
 func (f *Fixture) Install(resource, component string) {
 	f.Helper()
 	for _, name := range []string{"team-a", "team-b", f.Namespace} {
@@ -97,7 +100,7 @@ func (f *Fixture) RunInstalled(name string, extraFlags ...string) *Process {
 	return f.RunBinary(f.KubeconfigOf(f.InstalledCredentials(name)), append(flags, extraFlags...)...)
 }
 
-// InstalledPod returns the pod of a Deployment of the manifests.
+// InstalledPod returns the pod spec of the installed Deployment with the given name.
 func (f *Fixture) InstalledPod(name string) corev1.PodSpec {
 	f.Helper()
 	deployment, err := f.Kube.AppsV1().Deployments("steadwatch-system").Get(f.Context(), name, metav1.GetOptions{})
@@ -105,7 +108,8 @@ func (f *Fixture) InstalledPod(name string) corev1.PodSpec {
 	return deployment.Spec.Template.Spec
 }
 
-// InstalledCredentials returns the config of that pod's service account.
+// InstalledCredentials returns a client config for the service account of the installed Deployment
+// with the given name.
 func (f *Fixture) InstalledCredentials(name string) *rest.Config {
 	f.Helper()
 	config, err := f.ControlPlane.ServiceAccountConfig(f.Context(), "steadwatch-system", f.InstalledPod(name).ServiceAccountName)

@@ -29,7 +29,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// LaggingShard is a manager with both controllers in this process, whose watches a test can silence.
+// LaggingShard is a manager that runs both controllers in the test's process. A test can silence
+// its watches, so that its caches become stale.
 type LaggingShard struct {
 	f         *Fixture
 	queues    []*controller.Queue
@@ -38,8 +39,8 @@ type LaggingShard struct {
 	mu         sync.Mutex
 	silent     []string     // resources whose watches deliver nothing
 	LoseWrite  string       // an object, such as deployments/web, whose next write gets no response
-	ListsFail  bool         // for the resources in silent
-	writes     []string     // that the API server has accepted, such as "PATCH deployments/web 200"
+	ListsFail  bool         // if true, lists of the resources in silent fail
+	writes     []string     // accepted writes, such as "PATCH deployments/web 200"
 	reconciled [2]time.Time // for each queue, the start of the latest reconcile that has ended
 }
 
@@ -85,14 +86,16 @@ func (s *LaggingShard) isSilent(resource string) (silent bool) {
 	return silent
 }
 
-// Silence catches up, forgets the writes so far, and then silences the watches of these resources for good.
+// Silence calls CatchUp, forgets the recorded writes, and then permanently silences the watches of
+// the given resources.
 func (s *LaggingShard) Silence(resources ...string) {
 	s.f.Helper()
 	s.CatchUp()
 	s.Update(func() { s.silent, s.writes = resources, nil })
 }
 
-// CatchUp waits until all caches but the silent ones are current, and the objects named "web" were reconciled from them.
+// CatchUp waits until all caches whose watches are not silenced are up to date. It then enqueues
+// the key "web" in both controllers, and waits for these reconciles.
 func (s *LaggingShard) CatchUp() {
 	s.f.Helper()
 	client := metadata.NewForConfigOrDie(s.f.ControlPlane.Config())
@@ -113,7 +116,8 @@ func (s *LaggingShard) CatchUp() {
 	}
 }
 
-// ExpectWritesTo checks the accepted writes to one object since the call of silence.
+// ExpectWritesTo checks the writes to one object that the API server has accepted since the last
+// call of Silence.
 func (s *LaggingShard) ExpectWritesTo(object string, want ...string) {
 	s.f.Helper()
 	var got []string
@@ -150,7 +154,8 @@ func (s *LaggingShard) intercept(r *http.Request, next http.RoundTripper) (*http
 	return response, nil
 }
 
-// SilenceableBody is the body of a watch that, once it is silent, delivers nothing until its request is canceled.
+// SilenceableBody wraps the response body of a watch. Once IsSilent returns true, Read delivers
+// nothing and blocks until the request is canceled.
 type SilenceableBody struct {
 	io.ReadCloser
 	Context  context.Context // the context of the request

@@ -41,8 +41,9 @@ func (f *Fixture) WaitForCanary(metricsAddress, labels string) {
 	})
 }
 
-// RunNamespaceManager runs a manager unlike cmd/controller: its one controller, of a built-in and cluster-scoped
-// resource, always fails. It returns the metrics address.
+// RunNamespaceManager runs a manager that differs from cmd/controller, and returns its metrics
+// address. Its only controller reconciles Namespaces, which are built in and cluster-scoped, and
+// every reconcile fails.
 func (f *Fixture) RunNamespaceManager(name string) string {
 	f.Helper()
 	o := manager.NewOptions(name, new(flag.FlagSet))
@@ -64,7 +65,8 @@ func (f *Fixture) RunNamespaceManager(name string) string {
 	return o.MetricsAddress
 }
 
-// ManagerOptions are the defaults of cmd/controller, for the fixture's namespace and with free ports.
+// ManagerOptions returns the default options of cmd/controller, restricted to the fixture's
+// namespace and with free ports.
 func (f *Fixture) ManagerOptions() *manager.Options {
 	o := manager.NewOptions("steadwatch", new(flag.FlagSet))
 	o.Config, o.Namespaces, o.LeaderElectionNamespace = f.ControlPlane.Config(), []string{f.Namespace}, f.Namespace
@@ -72,14 +74,15 @@ func (f *Fixture) ManagerOptions() *manager.Options {
 	return o
 }
 
-// RunManager runs m until the test ends. Run must not fail, as it does if m loses its Lease.
+// RunManager runs m until the test ends. The test fails if m.Run returns an error, for example
+// because m loses its Lease.
 func (f *Fixture) RunManager(m *manager.Manager) {
 	result := make(chan error, 1)
 	go func() { result <- m.Run(f.Context()) }()
 	f.Cleanup(func() { f.Check("the result of Run", <-result) })
 }
 
-// Leader returns who holds the Lease, "" if nobody does.
+// Leader returns the holder of the leader election Lease, or "" if it has no holder.
 func (f *Fixture) Leader() string {
 	f.Helper()
 	name, err := f.getLeader()

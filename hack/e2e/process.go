@@ -34,7 +34,7 @@ func (f *Fixture) RunBinary(kubeconfig string, flags ...string) *Process {
 	return StartProcess(f, ControllerBinary(f), f.Namespace, kubeconfig, f.Env, flags...)
 }
 
-// KubeconfigOf returns a file for RunBinary.
+// KubeconfigOf writes config to a kubeconfig file for RunBinary, and returns the path of the file.
 func (f *Fixture) KubeconfigOf(config *rest.Config) string {
 	f.Helper()
 	file := filepath.Join(f.TempDir(), "kubeconfig")
@@ -42,7 +42,8 @@ func (f *Fixture) KubeconfigOf(config *rest.Config) string {
 	return file
 }
 
-// StartProcess is RunBinary for any build of cmd/controller, and for benchmarks.
+// StartProcess is like RunBinary, but runs the given build of cmd/controller and needs no Fixture,
+// so that benchmarks can use it.
 func StartProcess(t testing.TB, binary, namespace, kubeconfig string, env []string, flags ...string) *Process {
 	t.Helper()
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
@@ -81,7 +82,7 @@ func StartProcess(t testing.TB, binary, namespace, kubeconfig string, env []stri
 
 func (p *Process) KillAndWait() {
 	_ = p.Kill()        // it may have exited already
-	_ = p.WaitForExit() // which reports the signal
+	_ = p.WaitForExit() // the error only reports the signal
 }
 
 // Terminate sends SIGTERM and waits for the exit.
@@ -129,7 +130,7 @@ func (f *Fixture) WaitForProbe(url string) {
 	poll.Eventually(f, "the probe "+url, func() error { return Equal(HTTPGet(url), "ok") })
 }
 
-// HTTPGet returns the body of the response, or else the error.
+// HTTPGet returns the body of the response, or the text of the error if the request fails.
 func HTTPGet(url string) string {
 	r, err := http.Get(url)
 	if err != nil {

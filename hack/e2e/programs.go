@@ -78,7 +78,7 @@ func (p *program) path(t testing.TB) string {
 }
 
 // build compiles the program with the flags of goenv.sh, for which the build cache is warm. All
-// packages of tests build it to the same path, one at a time, so that it is linked only once.
+// test packages build the program to the same path, one at a time, so that it is linked only once.
 func (p *program) build() (file string, err error) {
 	name := path.Base(strings.TrimSuffix(p.pkg, "/v5"))
 	unlock, err := lock(name)
@@ -96,8 +96,8 @@ func (p *program) build() (file string, err error) {
 	return file, nil
 }
 
-// lock waits for the lock with this name, and takes it. Each package of tests is a process of its
-// own, so the lock is a file.
+// lock acquires the lock with the given name. It uses a file lock, because each test package runs
+// as a separate process.
 func lock(name string) (unlock func(), err error) {
 	if err := os.MkdirAll(binDir, 0o755); err != nil {
 		return nil, err
@@ -113,7 +113,8 @@ func lock(name string) (unlock func(), err error) {
 	return func() { file.Close() }, nil
 }
 
-// Kustomize builds a kustomization that lies next to a copy of manifests/.
+// Kustomize returns the output of "kustomize build" for the given content of a kustomization.yaml.
+// The content can refer to manifests/, which is copied next to it.
 func Kustomize(t *testing.T, kustomization string) []byte {
 	t.Helper()
 	dir := t.TempDir()
@@ -152,7 +153,8 @@ func ReadFile(t *testing.T, file string) string {
 	return string(content)
 }
 
-// CodeBlock returns the first block of code in a language that a page has in the section with that heading.
+// CodeBlock returns the first code block of the given language in the section of a Markdown page
+// that has the given heading.
 func CodeBlock(t *testing.T, page, heading, language string) string {
 	t.Helper()
 	_, section, _ := strings.Cut(ReadFile(t, "../../../"+page), "\n## "+heading+"\n")

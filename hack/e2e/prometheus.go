@@ -31,7 +31,8 @@ func StartPrometheus(t testing.TB, config string) string {
 	return address
 }
 
-// QueryPrometheus returns a sorted line "map[label:value ...] number" for each series whose value is not NaN.
+// QueryPrometheus evaluates a PromQL expression. It returns one line "map[label:value ...] number"
+// for each series whose value is not NaN. The lines are sorted.
 func QueryPrometheus(address, expression string) (string, error) {
 	var response struct {
 		Status string

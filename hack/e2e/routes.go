@@ -39,7 +39,8 @@ func (f *Fixture) GatewayAPI() gatewayclient.GatewayV1Interface {
 	return gatewayversioned.NewForConfigOrDie(f.ControlPlane.Config()).GatewayV1()
 }
 
-// CreateRoute creates a route to port 80 of these Services. All routes have the same hostname: only a gateway would mind.
+// CreateRoute creates an ApplicationRoute to port 80 of the given Services. All routes get the same
+// hostname, which would matter only to a real gateway.
 func (f *Fixture) CreateRoute(name, tlsSecret string, services ...string) {
 	f.Helper()
 	route := &networking.ApplicationRoute{ObjectMeta: metav1.ObjectMeta{Name: name},
@@ -88,8 +89,9 @@ func (f *Fixture) RouteInformer(resource string) *informer.Informer {
 	return nil
 }
 
-// waitUntilCached waits until the ApplicationRoute controller has an object, so that a route does not find it missing. It does
-// nothing unless the controllers run in this process.
+// waitUntilCached waits until an object is in the cache of the ApplicationRoute controller, so that
+// the controller does not report the object as missing. It does nothing unless the controllers run
+// in this process.
 func (f *Fixture) waitUntilCached(resource, name string) {
 	f.Helper()
 	if f.Controllers == nil {
@@ -104,7 +106,7 @@ func (f *Fixture) waitUntilCached(resource, name string) {
 	})
 }
 
-// WaitForRouteCondition is WaitForCondition for the ApplicationRoute.
+// WaitForRouteCondition is like WaitForCondition, but for the ApplicationRoute "web".
 func (f *Fixture) WaitForRouteCondition(conditionType, want string) (message string) {
 	f.Helper()
 	poll.Eventually(f, "the ApplicationRoute's condition "+conditionType, func() error {
@@ -116,7 +118,8 @@ func (f *Fixture) WaitForRouteCondition(conditionType, want string) (message str
 	return message
 }
 
-// WaitForHTTPRoute waits until the HTTPRoute matches, which want puts in words.
+// WaitForHTTPRoute waits until matches returns true for the HTTPRoute "web", and returns the
+// HTTPRoute. want describes the expected state for the failure message.
 func (f *Fixture) WaitForHTTPRoute(want string, matches func(*gatewayv1.HTTPRoute) bool) (route *gatewayv1.HTTPRoute) {
 	f.Helper()
 	poll.Eventually(f, "the HTTPRoute", func() (err error) {
@@ -145,8 +148,9 @@ func ParseConditions(generation int64, words string) (all []metav1.Condition) {
 	return all
 }
 
-// ReportAsGateway writes conditions as a gateway does: of the ListenerSet and its first listener, unless those are "", and
-// then of the HTTPRoute.
+// ReportAsGateway writes status conditions as a gateway would. The arguments use the format of
+// ParseConditions. If listenerSet is not empty, the conditions of the ListenerSet and of its first
+// listener are written first. The conditions of the HTTPRoute are written last.
 func (f *Fixture) ReportAsGateway(httpRoute, listenerSet, listener string) {
 	f.Helper()
 	if listenerSet != "" {
@@ -181,7 +185,7 @@ func (f *Fixture) ReportAsGateway(httpRoute, listenerSet, listener string) {
 	})
 }
 
-// Accepted is what a gateway reports of an HTTPRoute that works.
+// Accepted holds the conditions that a gateway reports for a working HTTPRoute.
 const Accepted = "Accepted=True ResolvedRefs=True"
 
 // CreateGateway creates a programmed Gateway in the namespace gateways, and a GatewayClass of the same name.

@@ -57,7 +57,7 @@ func (f *Fixture) GetApp() *v1alpha1.WebApp {
 	return app
 }
 
-// PatchDeployment writes as the field manager "other".
+// PatchDeployment patches the Deployment "web" as the field manager "other".
 func (f *Fixture) PatchDeployment(patchType types.PatchType, patch string, subresources ...string) *appsv1.Deployment {
 	f.Helper()
 	options := metav1.PatchOptions{FieldManager: "other"}
@@ -66,13 +66,15 @@ func (f *Fixture) PatchDeployment(patchType types.PatchType, patch string, subre
 	return d
 }
 
-// WaitForCondition waits until a condition of the WebApp is "Status Reason" for the latest spec, and returns its message.
+// WaitForCondition waits until a condition of the WebApp "web" matches want for the latest
+// generation, and returns the condition's message. want is a status and a reason, such as "True
+// Available".
 func (f *Fixture) WaitForCondition(conditionType, want string) (message string) {
 	f.Helper()
 	return f.WaitForConditionOf("web", conditionType, want)
 }
 
-// WaitForConditionOf is WaitForCondition for any WebApp.
+// WaitForConditionOf is like WaitForCondition, but for the WebApp with the given name.
 func (f *Fixture) WaitForConditionOf(name, conditionType, want string) (message string) {
 	f.Helper()
 	poll.Eventually(f, "the condition "+conditionType+" of the WebApp "+name, func() error {
@@ -84,7 +86,9 @@ func (f *Fixture) WaitForConditionOf(name, conditionType, want string) (message 
 	return message
 }
 
-// MatchCondition returns the message of a condition if that is "Status Reason", and describes the latest generation.
+// MatchCondition returns the message of the condition with the given type. It returns an error
+// unless the condition matches want, such as "True Available", and both the condition and the
+// status describe the given generation.
 func MatchCondition(conditions []metav1.Condition, conditionType, want string, observed, generation int64) (message string, _ error) {
 	c := meta.FindStatusCondition(conditions, conditionType)
 	if c == nil {
@@ -100,7 +104,8 @@ func MatchCondition(conditions []metav1.Condition, conditionType, want string, o
 	return c.Message, nil
 }
 
-// WaitForDeployment waits until the Deployment matches, which want puts in words.
+// WaitForDeployment waits until matches returns true for the Deployment "web", and returns the
+// Deployment. want describes the expected state for the failure message.
 func (f *Fixture) WaitForDeployment(want string, matches func(*appsv1.Deployment) bool) (d *appsv1.Deployment) {
 	f.Helper()
 	poll.Eventually(f, "the Deployment", func() (err error) {
@@ -123,7 +128,8 @@ func HasReplicas(want int32) func(*appsv1.Deployment) bool {
 	return func(d *appsv1.Deployment) bool { return *d.Spec.Replicas == want }
 }
 
-// RollOut does what the Deployment controller and kubelets do.
+// RollOut writes the status of a completed rollout to the Deployment "web", in place of the
+// Deployment controller and the kubelets.
 func (f *Fixture) RollOut() {
 	f.Helper()
 	poll.Eventually(f, "the Deployment's status to be written", func() error {

@@ -145,7 +145,8 @@ parentRef:
 	if got := f.Settle(); len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
 		t.Errorf("got the writes %q, want them to start with %q", got, want)
 	}
-	// With a Secret it stays there until the gateway has accepted the ListenerSet.
+	// With a Secret, the HTTPRoute stays on the Gateway until the gateway has accepted the
+	// ListenerSet.
 	f.PatchRoute(`{"tlsSecret": "tls", "gateway": null}`)
 	f.WaitForRouteCondition("Progressing", "True WaitingForGateway")
 	f.ExpectWrites("PATCH listenersets/web 201", "PUT applicationroutes/web/status 200")
@@ -159,7 +160,8 @@ func TestRouteSaysWhatTheGatewaySays(t *testing.T) {
 	f.CreateRoute("web", "tls", "shop")
 	f.CreateSecret("tls")
 	const programmed, taken = "Accepted=True Programmed=True", "Accepted=False:Invalid Conflicted=True:HostnameConflict"
-	// These are steps, not independent cases: each replaces the status that the one before has caused.
+	// These cases are consecutive steps. Each step replaces the status that the previous step
+	// caused.
 	for _, c := range []struct{ httpRoute, listenerSet, listener, condition, reason, message string }{
 		{
 			httpRoute: e2e.Accepted, listenerSet: programmed, listener: programmed,
@@ -400,7 +402,7 @@ func TestRouteUndecodable(t *testing.T) {
 	f.WaitForHTTPRoute("new", func(r *gatewayv1.HTTPRoute) bool { return r.Spec.Hostnames[0] == "new.example.com" })
 }
 
-// The Gateway API comes and goes, twice.
+// The CRDs of the Gateway API are installed and removed twice while the controllers run.
 func TestRouteWithoutGatewayAPI(t *testing.T) {
 	t.Parallel()
 	control := controlplane.ForTest(t, controlplane.Config{})
@@ -442,7 +444,8 @@ func TestRouteWithoutGatewayAPI(t *testing.T) {
 		f.WaitForRouteCondition("Progressing", "True WaitingForGateway")
 		f.WaitForHTTPRoute("there", e2e.Exists)
 		uninstall()
-		// The last event before the CRD goes is not always the HTTPRoute's deletion, so nothing else may enqueue the route.
+		// Edit the route to enqueue it. The watch does not always deliver the HTTPRoute's deletion
+		// before the CRD is removed, so there may be no other event.
 		f.PatchRoute(`{"hostnames": ["new.example.com"]}`)
 		f.PatchApp(`{"image": "web:2"}`)
 	}

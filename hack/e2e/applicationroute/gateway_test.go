@@ -16,7 +16,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// expectRouteStatus waits for the Ready condition, unless that is "", and checks what kstatus makes of the route.
+// expectRouteStatus checks the status that kstatus computes for the route. If ready is not empty,
+// it first waits for that Ready condition.
 func expectRouteStatus(f *e2e.Fixture, ready string, want kstatus.Status) {
 	f.Helper()
 	if ready != "" {

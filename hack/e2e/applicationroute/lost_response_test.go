@@ -43,7 +43,8 @@ func TestLostResponseKeepsTheListenerSetUnderItsHTTPRoute(t *testing.T) {
 	}
 }
 
-// The WebApp controller loses the response for a Service that a route of the same process refers to.
+// The WebApp controller creates a Service and loses the response, so the process does not know
+// whether the Service exists. A route that refers to the Service must not report it as missing.
 func TestUnknownServiceIsNotReportedMissing(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))

@@ -143,7 +143,7 @@ spec:
 	cmd.Env = []string{"KUBECONFIG=" + f.ControlPlane.KubeconfigFile()}
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = f.Output(), f.Output(), controlplane.ChildAttributes()
 	f.Must(cmd.Start())
-	f.Cleanup(func() { _ = cmd.Wait() }) // which reports that the context has killed it
+	f.Cleanup(func() { _ = cmd.Wait() }) // the error only reports that the process was killed
 }
 
 // startBackend starts a server on loopback that responds with its name, behind a Service of that name.
@@ -163,6 +163,6 @@ ports: [{name: "", port: %[3]s}]
 }
 
 func portOf(address string) string {
-	_, port, _ := net.SplitHostPort(address) // it is that of a listener
+	_, port, _ := net.SplitHostPort(address) // a listener's address is always valid
 	return port
 }

@@ -21,9 +21,10 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// A controller starts, finds the objects of two tenants, and calls a dependency for each. For one tenant, which has more
-// objects than there are workers, that call does not return while the test runs. So with a FIFO, or if namespaces took
-// turns by the number of keys, it would soon hold all workers for good.
+// A controller starts, finds the objects of two tenants, and calls a dependency for each object.
+// For one tenant, the call hangs for the whole test. That tenant has more objects than there are
+// workers. It would soon occupy all workers permanently if the queue were a FIFO, or if namespaces
+// took turns key by key.
 func TestOtherTenantsConvergeWhileADependencyHangsForOne(t *testing.T) {
 	t.Parallel()
 	healthy := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -57,7 +58,9 @@ func TestOtherTenantsConvergeWhileADependencyHangsForOne(t *testing.T) {
 			return err
 		}
 		_, queued, _ := strings.Cut(queue, "Queued ")
-		next := strings.Fields(queued)[1] // read anew each time: a worker that returns from the healthy tenant takes this key
+		// Read the key again in each attempt, because a worker that finishes with the healthy
+		// tenant takes this key.
+		next := strings.Fields(queued)[1]
 		return e2e.Contains(e2e.HTTPGet("http://"+o.DebugAddress+"/debug/explain?key="+next),
 			"has waited for a worker", "the workers are held by "+stuck.Namespace+"/")
 	})

@@ -27,8 +27,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// firstMinuteLimit is how many reconciles a loop may cost in its first minute. That includes the
-// rounds before it is suspected, in which a fight takes two reconciles for each repetition.
+// firstMinuteLimit is the maximum number of reconciles in the first minute of a hot loop. It
+// includes the reconciles before the queue suspects a loop. In that phase, a conflict with another
+// writer causes two reconciles for each repetition.
 const firstMinuteLimit = 120
 
 func TestLoopsInTime(t *testing.T) {
@@ -67,7 +68,7 @@ func (test loopCase) runInTime(t *testing.T) {
 		e2e.Seconds(reported), first, second, e2e.Seconds(repaired), e2e.Seconds(repaired+ended))
 }
 
-// The Deployment controller answers each write of the spec with many of the status.
+// The Deployment controller writes a Deployment's status many times after each write of its spec.
 func TestLoopsBesideTheDeploymentController(t *testing.T) {
 	control := controlplane.ForTest(t, controlplane.Config{Full: true})
 	e2e.InstallCRDs(t, control)
@@ -127,8 +128,9 @@ spec:
 	})
 }
 
-// BenchmarkLoops lets 1,000 ConfigMaps loop until all of them are paced. It then reports the writes a second, and
-// the longest wait of 20 edits of looping ConfigMaps and of a healthy one. Run it with -benchtime 1x.
+// BenchmarkLoops runs hot loops on 1,000 ConfigMaps until the queue has slowed all of them down. It
+// then reports the writes per second, and the longest wait among 20 edits, both for looping
+// ConfigMaps and for a healthy ConfigMap. Run it with -benchtime 1x.
 func BenchmarkLoops(b *testing.B) {
 	b.Run("detected", func(b *testing.B) { benchmarkLoops(b, controller.Options{}) })
 	b.Run("undetected", func(b *testing.B) { benchmarkLoops(b, controller.Options{DisableLoopDetection: true}) })

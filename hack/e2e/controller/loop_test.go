@@ -108,7 +108,8 @@ func (c *plainController) cached(resource schema.GroupVersionResource, name stri
 	return value
 }
 
-// patchWebApp sends a merge patch with one %q for the value.
+// patchWebApp sends a merge patch to the WebApp. format contains one %q, which is replaced with
+// value.
 func (c *plainController) patchWebApp(ctx context.Context, format, value string, subresources ...string) error {
 	_, err := c.client.Resource(webapp.Resource).Namespace(c.Namespace).
 		Patch(ctx, "web", types.MergePatchType, fmt.Appendf(nil, format, value), metav1.PatchOptions{}, subresources...)
@@ -126,7 +127,8 @@ func (c *plainController) ensureConfigMap(ctx context.Context, name, value strin
 	return err
 }
 
-// failure returns the latest outcome of the only key if that is failing, and otherwise zero.
+// failure returns the latest outcome of the queue's only key if the key is failing, and otherwise
+// the zero value.
 func failure(queue *controller.Queue) controller.Outcome {
 	entries := queue.Entries()
 	if len(entries) == 0 || entries[0].Last.ConsecutiveFailures == 0 {
@@ -153,9 +155,11 @@ func timestamp() string { return time.Now().Format(time.RFC3339Nano) }
 
 // loopCase is a hot loop of a plainController.
 type loopCase struct {
-	bug         func(context.Context, *plainController) error // a reconcile that loops by itself
-	otherWriter func(*e2e.Fixture)                            // reacts to each change of a ConfigMap, or of the WebApp beside a bug
-	want        string                                        // with NS for the namespace
+	bug func(context.Context, *plainController) error // a reconcile that loops by itself
+	// otherWriter is called for each change of a ConfigMap. If bug is set, it is called for each
+	// change of the WebApp instead.
+	otherWriter func(*e2e.Fixture)
+	want        string // a part of the message; NS stands for the namespace
 }
 
 var loopCases = map[string]loopCase{
@@ -238,7 +242,7 @@ func (c *plainController) hasConverged() error {
 	return errors.Join(c.isRepaired(), e2e.Equal(failure(c.queue).Reason, ""))
 }
 
-// TestLoopsInTime has the same cases, with limits of time.
+// TestLoopsInTime runs the same cases, and also checks time limits.
 func TestLoopIsNamedAndEnds(t *testing.T) {
 	t.Parallel()
 	for name, test := range loopCases {
@@ -376,7 +380,8 @@ func TestLoopShowsNoDataOfASecret(t *testing.T) {
 	}
 }
 
-// The event of an apply that only removes a field has none of the fields of the request.
+// When an apply only removes a field, the changed field is not in the request. The change must
+// still be attributed to the controller, and not to another writer.
 func TestLoopOfTwoAppliesBlamesNobodyElse(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))

@@ -1,2 +1,3 @@
-// Package docs checks the links of the docs, and follows the guide for starting a new controller.
+// Package docs checks the links in the documentation, and tests the guide for starting a new
+// controller.
 package docs

@@ -18,8 +18,9 @@ import (
 	"github.com/yuin/goldmark/text"
 )
 
-// TestLinks follows every link that stays within the repository: those of the Markdown pages, and the pages that alerts,
-// messages and comments name. Links to other sites are not followed, so that the test needs no network.
+// TestLinks checks every link within the repository. This covers the links in Markdown pages, and
+// the pages that alerts, messages and comments mention. Links to other sites are not checked, so
+// that the test needs no network.
 func TestLinks(t *testing.T) {
 	t.Parallel()
 	for _, problem := range brokenLinks(t, os.DirFS("../../..")) {

@@ -44,7 +44,8 @@ func TestTemplate(t *testing.T) {
 		go run -mod=readonly github.com/steadwatch/steadwatch/cmd/controlplane build etcd`, t.TempDir())
 }
 
-// copyAsDownloaded copies a module as its zip file has it: without nested modules, and without executable files.
+// copyAsDownloaded copies a module as "go get" would deliver it, without nested modules and without
+// execute permissions.
 func copyAsDownloaded(t *testing.T, module string) string {
 	t.Helper()
 	target := t.TempDir()

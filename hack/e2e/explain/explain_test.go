@@ -46,7 +46,7 @@ func ask(f *e2e.Fixture, debug http.Handler, method, url string, headers ...stri
 
 type diagnosis struct{ Key, Verdict, Stage, Why, Do string }
 
-// listedDiagnosis returns what the page's list says of the object "web".
+// listedDiagnosis returns the entry for the object "web" in the object list of the live page.
 func listedDiagnosis(f *e2e.Fixture, debug http.Handler, kind string) diagnosis {
 	f.Helper()
 	var list struct{ Objects []diagnosis }
@@ -59,8 +59,9 @@ func listedDiagnosis(f *e2e.Fixture, debug http.Handler, kind string) diagnosis 
 	return list.Objects[i]
 }
 
-// waitForExplanation waits until the explanation of "web" begins with the first text, ends with the last and has the others.
-// If the page's list has the object, it must agree.
+// waitForExplanation waits until the explanation of "web" contains all texts in want, starts with
+// the first text, and ends with the last text. If the live page lists the object, its entry must
+// agree with the explanation.
 func waitForExplanation(f *e2e.Fixture, debug http.Handler, kind string, want ...string) {
 	f.Helper()
 	poll.Eventually(f, "the explanation", func() error {
@@ -185,7 +186,8 @@ func TestExplainSilentWatch(t *testing.T) {
 	waitForExplanation(f, debug, "", "broken: ", "watches fail, go silent or miss events", "")
 }
 
-// An object whose creation the cache has missed is not taken for one outside the selectors.
+// If the cache has missed the creation of an object, the explanation must not claim that the object
+// is outside the selectors.
 func TestExplainMissedCreation(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -236,7 +238,7 @@ func TestExplainWhoMayAsk(t *testing.T) {
 	}
 }
 
-// A process that does not lead says who does.
+// The explanation from a standby names the leader.
 func TestExplainStandby(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))

@@ -9,7 +9,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/explain"
 )
 
-// debugHandler is what the controllers would serve on their debug address.
+// debugHandler returns the handler that the fixture's controllers would serve on their debug
+// address.
 func debugHandler(f *e2e.Fixture) http.Handler {
 	return explainHandler(f, nil, f.Controllers.Apps, f.Controllers.Routes)
 }

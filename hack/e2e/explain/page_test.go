@@ -24,7 +24,7 @@ import (
 // go test -C hack ./e2e/explain -run TestPage -update
 var update = flag.Bool("update", false, "have TestPage make the pictures of docs, and record docs/pipeline.html")
 
-// TestPage has the live page of the real binary in a real browser.
+// TestPage opens the live page of the real binary in a real browser.
 func TestPage(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
@@ -52,7 +52,8 @@ func TestPage(t *testing.T) {
 		perform(b, chromedp.KeyEvent(kb.Tab))
 		return e2e.Equal(b.eval("document.activeElement.hash"), "#shop/cart")
 	})
-	b.eval("document.querySelector('input').value = 'shop/'") // The others go, and the focus stays.
+	// The filter hides the other rows, and must not move the focus.
+	b.eval("document.querySelector('input').value = 'shop/'")
 	b.until("a shorter list", "document.querySelector('#found').children.length < 10")
 	perform(b, chromedp.KeyEvent(kb.Enter))
 	b.until("what is chosen by keyboard",
@@ -91,7 +92,7 @@ func (b *browser) until(what, expression string) {
 	})
 }
 
-// arrange makes a small company's cluster, in which something is wrong here and there.
+// arrange creates the objects of a small company's cluster. Some of the objects have problems.
 func arrange(f *e2e.Fixture) {
 	f.Helper()
 	apps := "batch/reports=3 mail/inbox=1 mail/outbox=1 prod/payments=3 prod/accounts=2 prod/invoices=2 prod/ledger=2 " +
@@ -152,11 +153,11 @@ func rollOutAnew(f *e2e.Fixture, apps ...string) {
 	}
 }
 
-// recordPage makes a copy of the page that plays what the server has responded.
+// recordPage records the server's responses, and writes a copy of the live page that replays them.
 func recordPage(f *e2e.Fixture, debug, file string) {
 	f.Helper()
 	var recording struct {
-		Pipeline []map[string]json.RawMessage `json:"pipeline"` // each with what has changed since the last one
+		Pipeline []map[string]json.RawMessage `json:"pipeline"` // only the fields that changed
 		Explain  map[string]json.RawMessage   `json:"explain"`
 	}
 	seen := map[string]json.RawMessage{}

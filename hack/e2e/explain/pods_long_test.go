@@ -20,7 +20,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// podCause is an entry of causes.yaml. Its WebApp has its Name.
+// podCause is an entry of causes.yaml. Name is also the name of the WebApp that is created for the
+// entry.
 type podCause struct {
 	Name, Want string
 	Spec       corev1.PodSpec
@@ -29,8 +30,9 @@ type podCause struct {
 
 func (c podCause) podName() string { return c.Name + "-6c9bd55759-52kz6" }
 
-// createAppsWithUnreadyPods creates one WebApp for each cause, and plays the Deployment controller and the kubelet for it. The
-// tests that use it are long, because the controller gives a rollout 20 seconds.
+// createAppsWithUnreadyPods creates one WebApp for each cause, and simulates the Deployment
+// controller and the kubelet for it. The tests that use it are long, because the controller gives a
+// rollout 20 seconds.
 func createAppsWithUnreadyPods(f *e2e.Fixture) (causes []podCause) {
 	f.Helper()
 	data, err := os.ReadFile("../../../pkg/controller/podstatus/testdata/causes.yaml")
@@ -133,7 +135,8 @@ func TestPageShowsTheCauseInEveryRow(t *testing.T) {
 	}
 }
 
-// isVisibleInRow is a JavaScript function that reports whether the row of a key has a text, and none of that is cut off.
+// isVisibleInRow is a JavaScript function that reports whether the row of a key shows the given
+// text without cutting it off.
 const isVisibleInRow = `(key, text) => {
 	const cell = document.querySelector('#found a[href="#' + key + '"]').children[2]
 	const start = cell.textContent.indexOf(text), range = new Range(), box = cell.getBoundingClientRect()

@@ -23,8 +23,10 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// What an engineer on call meets, on a control plane where Deployments get pods: the first line of the response names the
-// cause, and the last one the way out. TestExplainStandby has one more: a process that does not lead.
+// TestSituations covers the problems that an on-call engineer meets, on a control plane where
+// Deployments get pods. The first line of each explanation must name the cause, and the last line
+// must name the fix. TestExplainStandby covers one more situation, a process that is not the
+// leader.
 func TestSituations(t *testing.T) {
 	t.Parallel()
 	control := controlplane.ForTest(t, controlplane.Config{Full: true})
@@ -144,7 +146,8 @@ func TestSituations(t *testing.T) {
 	}
 }
 
-// patchPodStatus waits for a pod for which statusFor returns a status, and patches it with that.
+// patchPodStatus waits until statusFor returns a status for some pod, and patches the pod with that
+// status.
 func patchPodStatus(f *e2e.Fixture, namespace, what string, statusFor func(*corev1.Pod) (status string)) {
 	f.Helper()
 	poll.Eventually(f, what, func() error {
@@ -185,7 +188,8 @@ func restartAContainer(f *e2e.Fixture) {
 		"lastState": {"terminated": {"reason": "OOMKilled", "exitCode": 137, "finishedAt": "NOW"}}}]}`)
 }
 
-// evictAPod does what a kubelet does. The pod stays, and the ReplicaSet replaces it.
+// evictAPod marks a pod as evicted, as a kubelet does. The pod object stays, and the ReplicaSet
+// creates a replacement.
 func evictAPod(f *e2e.Fixture) {
 	createAppWithPodStatus(f, `{"phase": "Failed", "reason": "Evicted", "message": "Usage of EmptyDir volume tmp exceeds the limit 1Mi.",
 		"conditions": [{"type": "Ready", "status": "False", "reason": "PodFailed", "lastTransitionTime": "NOW"}]}`)
@@ -233,7 +237,8 @@ func deleteWhatIsHeld(f *e2e.Fixture) {
 	f.Must(f.WebApps.Delete(f.Context(), "web", metav1.DeleteOptions{}))
 }
 
-// rollOutWhatIsNeverReady plays the kubelet for a pod that kwok does not see, since it has no node.
+// rollOutWhatIsNeverReady rolls out a pod that never becomes ready. The pod has no node, so kwok
+// ignores it and the test can write its status.
 func rollOutWhatIsNeverReady(f *e2e.Fixture) {
 	f.CreateApp()
 	f.WaitForCondition("Ready", "True Available")

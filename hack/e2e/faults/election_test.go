@@ -18,8 +18,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
-// fillPriorityLevel has another service account occupy all seats of workload-low until the test ends. It sends more
-// requests than the API server has seats, each with a body that never ends.
+// fillPriorityLevel occupies all seats of the priority level workload-low until the test ends. As
+// another service account, it sends more requests than the API server has seats, each with a body
+// that never ends.
 func fillPriorityLevel(f *e2e.Fixture) {
 	f.Helper()
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "greedy"}}
@@ -55,7 +56,7 @@ func fillPriorityLevel(f *e2e.Fixture) {
 	f.Cleanup(running.Wait)
 }
 
-// The passing of time is the subject, hence the wait.
+// This test waits on the real clock, because the leader must keep its Lease over time.
 func TestFlowSchemaKeepsTheLeaderWhileItsPriorityLevelIsFull(t *testing.T) {
 	for _, test := range []struct {
 		name, component string

@@ -16,8 +16,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
-// One of two API servers loses etcd. It keeps its watches open and sends bookmarks, so only a consistent read shows the
-// fault, and only a new connection gets away from it.
+// One of two API servers loses its connection to etcd. It keeps its watches open and continues to
+// send bookmarks. Only a consistent read reveals the fault, and a client needs a new connection to
+// reach the healthy server.
 func TestAPIServerLosesEtcd(t *testing.T) {
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
 	e2e.InstallCRDs(t, f.ControlPlane)
@@ -25,7 +26,8 @@ func TestAPIServerLosesEtcd(t *testing.T) {
 	failing, err := f.ControlPlane.AddPeer(t.Context())
 	f.Must(err)
 
-	// All clients connect to the API server that will fail. One load balancer will notice that, the other has no choice.
+	// All clients first connect to the API server that will fail. balancer later sends new
+	// connections to the healthy server, but deadEnd does not.
 	balancer, deadEnd := f.StartProxy(failing.Config()), f.StartProxy(failing.Config())
 	controller := f.RunBinary(f.KubeconfigOf(balancer.Config()))
 	f.CreateApp()

@@ -42,7 +42,7 @@ type replica struct {
 // A standby whose cache has missed a change becomes the leader, and must not undo what its predecessor has rolled out.
 func TestFailover(t *testing.T) {
 	control := e2e.SharedControlPlane(t)
-	e2e.ControllerBinary(t) // before anybody waits for it
+	e2e.ControllerBinary(t) // build it now, outside of any timed wait
 	controllers := map[string]func(*e2e.Fixture, *rest.Config) replica{"binary": binaryReplica, "without child": plainReplica}
 	var subtests sync.WaitGroup // all at once, whatever -parallel says
 	defer subtests.Wait()
@@ -54,7 +54,7 @@ func TestFailover(t *testing.T) {
 					failOver(e2e.NewFixture(t, control), start, fault, behind)
 				})
 			})
-			time.Sleep(time.Second) // or their starts would compete for the CPU
+			time.Sleep(time.Second) // so that the starts do not compete for the CPU
 		}
 	}
 }
@@ -65,7 +65,8 @@ func failOver(f *e2e.Fixture, start func(*e2e.Fixture, *rest.Config) replica, fa
 		const configMap = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web, namespace: %s}, data: {key: %s}}"
 		f.Must(f.ControlPlane.Apply(f.Context(), fmt.Appendf(nil, configMap, f.Namespace, value)))
 	}
-	// The Deployment's generation counts the changes of its spec, so no rollback escapes it, however brief.
+	// The Deployment's generation counts the changes of its spec, so it reveals even a brief
+	// rollback.
 	hasGeneration := func(want int64) func() error {
 		return func() error {
 			d, err := f.Deployments().Get(f.Context(), "web", metav1.GetOptions{})
@@ -118,7 +119,8 @@ func binaryReplica(f *e2e.Fixture, config *rest.Config) replica {
 	return replica{p.HealthAddress, p.MetricsAddress, p.Terminate}
 }
 
-// plainReplica runs a controller that applies whatever its caches say, so that only the manager protects it.
+// plainReplica runs a controller that trusts its caches without any checks. Only the manager keeps
+// it from acting on stale data.
 func plainReplica(f *e2e.Fixture, config *rest.Config) replica {
 	o := f.ManagerOptions()
 	o.Config = config
@@ -129,7 +131,7 @@ func plainReplica(f *e2e.Fixture, config *rest.Config) replica {
 		apps := shared.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, informer.Options{})
 		configs := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
 		apps.AddEventHandler(q.EnqueueSelf())
-		configs.AddEventHandler(q.EnqueueSelf()) // it has the name of its WebApp
+		configs.AddEventHandler(q.EnqueueSelf()) // a ConfigMap is named after its WebApp
 		return apps, func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 			app, err := apps.Get(key)
 			if err != nil {

@@ -25,7 +25,7 @@ import (
 
 var faultsDuration = flag.Duration("faults", 12*time.Minute, "how long TestFaults runs; its outage ends after 6 minutes")
 
-// fault is something that goes wrong between the controller and the API server, from begin on.
+// fault is a failure between the controller and the API server. Calling begin injects it.
 type fault struct {
 	name  string
 	most  time.Duration // how long a change may wait
@@ -60,7 +60,7 @@ var faults = []fault{
 	{"etcd is restored from a backup, and the API server restarted", 35 * time.Second, func(r *trial) {
 		backup, err := r.ControlPlane.Snapshot(r.Context())
 		r.Must(err)
-		time.Sleep(time.Minute) // of changes that will be lost
+		time.Sleep(time.Minute) // the changes in this minute will be lost
 		r.Must(r.ControlPlane.Restore(r.Context(), backup))
 		r.endOutage()
 	}},
@@ -69,9 +69,10 @@ var faults = []fault{
 	}},
 }
 
-// TestFaults changes a WebApp every 7 seconds while the installed binary has each of the faults above, at real intervals,
-// and measures how long a change waits until the Deployment has it. It prints the table of docs/operate.md.
-// The passing of time is the subject, hence the sleeps and the upper bounds.
+// TestFaults runs the installed binary under each of the faults above, with its real intervals. It
+// changes a WebApp every 7 seconds, and measures how long each change takes to reach the
+// Deployment. It prints the table in docs/operate.md. The test measures real time, so it needs
+// sleeps and upper bounds.
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	rows := make([]string, len(faults))
@@ -101,12 +102,15 @@ type trial struct {
 	kubeconfig string
 	restarts   int
 
-	mu      sync.Mutex
-	changes map[int]time.Time // that the Deployment does not have yet, by the number in the image
+	mu sync.Mutex
+	// changes holds the time of each change that has not reached the Deployment yet. The key is the
+	// number in the image's tag.
+	changes map[int]time.Time
 	waits   []time.Duration
 }
 
-// newTrial prepares a trial. With alone it has a control plane of its own, for a fault that would hit the other trials.
+// newTrial prepares a trial. If alone is true, the trial gets its own control plane, because its
+// fault would affect the other trials.
 func newTrial(t *testing.T, alone bool) *trial {
 	var control *controlplane.ControlPlane
 	if alone {
@@ -116,12 +120,13 @@ func newTrial(t *testing.T, alone bool) *trial {
 		control = e2e.SharedControlPlane(t)
 	}
 	f := e2e.NewFixture(t, control)
-	e2e.ControllerBinary(t) // before anybody waits for it
+	e2e.ControllerBinary(t) // build it now, outside of any timed wait
 	proxy := f.StartProxy(control.Config())
 	return &trial{Fixture: f, proxy: proxy, kubeconfig: f.KubeconfigOf(proxy.Config()), changes: map[int]time.Time{}}
 }
 
-// measure runs the controller as a kubelet does, and the fault from the second minute on.
+// measure runs the controller, injects the fault after one minute, and records how long each change
+// waits.
 func (r *trial) measure(injected fault) {
 	ctx, cancel := context.WithTimeout(r.Context(), *faultsDuration)
 	defer cancel()
@@ -139,8 +144,8 @@ func (r *trial) measure(injected fault) {
 	}
 }
 
-// kubelet starts the controller again 10 seconds after it has ended, and sends it SIGTERM when /healthz has failed for
-// a minute.
+// kubelet runs the controller as a kubelet would. It restarts the controller 10 seconds after it
+// exits, and sends SIGTERM when /healthz has failed for a minute.
 func (r *trial) kubelet(ctx context.Context) {
 	for ; ctx.Err() == nil; r.restarts++ {
 		p, ended := r.RunBinary(r.kubeconfig), make(chan struct{})

@@ -25,7 +25,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// sleep returns early if ctx ends.
+// sleep waits for d, or until ctx is canceled.
 func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
@@ -33,7 +33,8 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// deploymentHasImage is a check for await.
+// deploymentHasImage returns a check for e2e.Await that passes once the Deployment has the given
+// image.
 func deploymentHasImage(f *e2e.Fixture, name, want string) func() error {
 	return func() error {
 		d, err := f.Deployments().Get(f.Context(), name, metav1.GetOptions{})
@@ -79,7 +80,7 @@ func objects(f *e2e.Fixture, resource schema.GroupVersionResource) dynamic.Resou
 	return dynamic.NewForConfigOrDie(f.ControlPlane.Config()).Resource(resource).Namespace(f.Namespace)
 }
 
-// library says whose informers a test runs. Those of client-go are there for comparison.
+// library selects whose informers a test runs. client-go's informers run only for comparison.
 type library string
 
 const (
@@ -87,8 +88,9 @@ const (
 	clientGo   library = "client-go"
 )
 
-// startInformers runs an informer with default options for each resource in each namespace, in that order, until the
-// test ends. It waits for them to sync. Ours are those of one Factory.
+// startInformers runs an informer with default options for each resource in each namespace, in that
+// order, until the test ends. It waits for the informers to sync. Steadwatch's informers all come
+// from one Factory.
 func startInformers(f *e2e.Fixture, of library, config *rest.Config, resources []schema.GroupVersionResource,
 	namespaces ...string) (informers []cache.SharedIndexInformer) {
 	f.Helper()
@@ -118,7 +120,7 @@ func startInformers(f *e2e.Fixture, of library, config *rest.Config, resources [
 	return informers
 }
 
-// reportedError returns the Status().Error of one of our informers. Those of client-go report nothing.
+// reportedError returns Status().Error for a Steadwatch informer, and "" for a client-go informer.
 func reportedError(i cache.SharedIndexInformer) string {
 	if ours, ok := i.(*informer.Informer); ok {
 		return ours.Status().Error
@@ -126,7 +128,8 @@ func reportedError(i cache.SharedIndexInformer) string {
 	return ""
 }
 
-// isCached is a check for await, about an object in the fixture's namespace.
+// isCached returns a check for e2e.Await that passes once the informer has cached the named object
+// of the fixture's namespace.
 func isCached(f *e2e.Fixture, i cache.SharedIndexInformer, name string) func() error {
 	return func() error {
 		if _, found, err := i.GetStore().GetByKey(f.Namespace + "/" + name); !found {
@@ -139,8 +142,9 @@ func isCached(f *e2e.Fixture, i cache.SharedIndexInformer, name string) func() e
 // lostResponse is the status that injectFaults returns only for requests that the API server has handled.
 const lostResponse = http.StatusGatewayTimeout
 
-// injectFaults gives a proxy one random fault after another until ctx ends, and returns how many. Each lasts for up to
-// 3 seconds, which does not cost a leader its Lease, and is followed by a pause of up to maxPause.
+// injectFaults injects one random fault after another into a proxy until ctx is canceled, and
+// returns the number of faults. Each fault lasts up to 3 seconds, which is too short for a leader
+// to lose its Lease. A pause of up to maxPause follows each fault.
 func injectFaults(ctx context.Context, proxy *faultproxy.Proxy, random *rand.Rand, maxPause time.Duration) (count int) {
 	during := func(rule faultproxy.Rule) {
 		defer proxy.Add(rule)()

@@ -11,7 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// keyState is what one key holds at some point. The zero value is no object, or one outside the selector.
+// keyState is the state of one key at some point in time. The zero value means that the object does
+// not exist or is outside the selector.
 type keyState struct {
 	version     string // the resourceVersion
 	uid         types.UID
@@ -28,7 +29,7 @@ func (s keyState) String() string {
 // revision is an entry in the API server's history of a key.
 type revision struct {
 	keyState
-	write string // the ID of the latest write that the object has had
+	write string // the ID of the latest write to the object
 }
 
 func (r revision) String() string { return fmt.Sprintf("%s, after the write %s", r.keyState, r.write) }
@@ -56,26 +57,32 @@ func (o observation) String() string {
 	return fmt.Sprintf("%s %s", o.how, cmp.Or(o.write, o.keyState.String()))
 }
 
-// checkHistory returns the first observation that the API server's history does not allow.
+// checkHistory returns an error for the first observation in log that is inconsistent with the API
+// server's history.
 //
-// It keeps lower bounds for where in the history the process is. An observation must match a revision from its bound on,
-// and raises the bound to the earliest such revision.
+// It tracks the oldest revision that the lister and the handler are each still allowed to show. An
+// observation must match a revision at or after that bound. The bound then moves up to the earliest
+// matching revision.
 func checkHistory(history []revision, log []observation) error {
 	var (
-		lister    int // what all reads must have reached
-		get       int // the same for Get only. Unlike List, it can return an error while the outcome of a write is unknown.
+		lister int // the oldest revision that a read is allowed to return
+		// get is an additional bound for Get. Unlike List, Get can return an error while the
+		// outcome of a write is unknown, so it never needs to return an older revision.
+		get       int
 		handler   int
 		deletedAt = map[types.UID]int{} // the revision that the lister had when this process deleted the object
 	)
 	for n, o := range log {
-		// A lister shows an own deletion before it knows the resourceVersion of that, so only the versions are compared.
+		// A lister shows a deletion by its own process before it knows the deletion's
+		// resourceVersion. Therefore, find compares only the versions.
 		find := func(from int) int {
 			if i := slices.IndexFunc(history[from:], func(r revision) bool { return r.version == o.version }); i >= 0 {
 				return from + i
 			}
 			return -1
 		}
-		// This is -1, and promises nothing, if the write failed or removed the last finalizer.
+		// written returns the revision that the write created. It returns -1, which raises no
+		// bound, if the write failed or removed the last finalizer.
 		written := func() int { return slices.IndexFunc(history, func(r revision) bool { return r.write == o.write }) }
 		violation := func(want string, bound int) error {
 			return fmt.Errorf("want %s\nthe log ends with:%s\nthe API server's history around there:%s",

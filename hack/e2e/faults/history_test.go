@@ -36,10 +36,12 @@ import (
 var historyDuration = flag.Duration("history", 2*time.Minute, "for how long TestHistory writes")
 
 const (
-	historyKeys     = 24 // more than the first page of a list
-	undecodableKeys = 8  // only the first so many ever fail to decode, so that a List must be current for the others
+	historyKeys = 24 // more than the first page of a list
+	// Only the first undecodableKeys keys ever fail to decode, so a List must be up to date for all
+	// other keys.
+	undecodableKeys = 8
 	historySelector = "selected=true"
-	writeAnnotation = "write" // has the ID of an object's latest write
+	writeAnnotation = "write" // holds the ID of an object's latest write
 )
 
 // sized is the Go type of the objects in TestHistory.
@@ -50,11 +52,12 @@ type sized struct {
 
 func (s *sized) DeepCopyObject() runtime.Object { return &sized{*s.DeepCopy(), s.Size} }
 
-// TestHistory has three writers change the same keys at random. Each has an informer, a load balancer in front of two API
-// servers, and faults of its own. In the end, all that they saw is checked against the history that the API server
-// has: see checkHistory. One writer has client-go's informer, which must pass too, except for reading its own writes.
+// TestHistory runs three writers that change the same keys at random. Each writer has its own
+// informer, its own faults, and its own load balancer in front of two API servers. At the end,
+// checkHistory compares everything that the writers observed with the API server's history. One
+// writer uses client-go's informer, which must pass the same checks except for read-your-writes.
 //
-// The seed determines the choices, but not how they interleave.
+// The seed determines the random choices, but not how they interleave.
 func TestHistory(t *testing.T) {
 	t.Logf("-seed=%d", *e2e.Seed)
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
@@ -111,7 +114,7 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// stateOf takes an object, an UndecodableError or nil.
+// stateOf returns the keyState for an object, an UndecodableError or nil.
 func stateOf(object any) keyState {
 	o, ok := object.(metav1.Object)
 	if !ok {
@@ -168,7 +171,8 @@ func recordHistory(f *e2e.Fixture, resource schema.GroupVersionResource) (finish
 	}
 }
 
-// historyWriter stands for a process with an informer and a client, and logs what that observes.
+// historyWriter simulates a process with an informer and a client, and logs what the process
+// observes.
 type historyWriter struct {
 	*e2e.Fixture
 	library  library
@@ -178,7 +182,7 @@ type historyWriter struct {
 
 	mu      sync.Mutex // is held during a read, so that the log has the order in which things happened
 	log     [historyKeys][]observation
-	handled [historyKeys]keyState // by the latest event
+	handled [historyKeys]keyState // the state in the latest event of each key
 }
 
 func newHistoryWriter(f *e2e.Fixture, of library, config *rest.Config, resource schema.GroupVersionResource) *historyWriter {
@@ -201,7 +205,8 @@ func newHistoryWriter(f *e2e.Fixture, of library, config *rest.Config, resource 
 		cached.AddEventHandler(handler)
 		factory.Start(f.Context())
 	} else {
-		// client-go never gives up on a silent watch. The client's timeout does, or nothing would happen after the first one.
+		// client-go never gives up on a silent watch. Without a client timeout, its informer would
+		// receive nothing after the first silent watch.
 		impatient := rest.CopyConfig(config)
 		impatient.Timeout = 6 * time.Second
 		w.informer = dynamicinformer.NewFilteredDynamicInformer(dynamic.NewForConfigOrDie(impatient), resource, f.Namespace, 0,
@@ -234,7 +239,8 @@ func (w *historyWriter) note(key int, o observation) {
 	w.log[key] = append(log, o)
 }
 
-// get reads a key and logs the result. The error says that the lister has no answer. The caller holds mu.
+// get reads a key and logs the result. It returns an error if the lister cannot answer. The caller
+// holds mu.
 func (w *historyWriter) get(key int) (keyState, error) {
 	o, _, err := w.informer.GetIndexer().GetByKey(fmt.Sprint(w.Namespace, "/", key))
 	if undecodable, ok := errors.AsType[*informer.UndecodableError](err); ok {
@@ -262,13 +268,14 @@ func (w *historyWriter) list() {
 	}
 }
 
-// noteAndRead logs an observation, and reads at once, when a lister is most likely to be behind it.
+// noteAndRead logs an observation and then immediately reads from the lister, because the lister is
+// most likely to be stale at that moment.
 func (w *historyWriter) noteAndRead(key int, o observation) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.note(key, o)
 	w.list()
-	_, _ = w.get(key) // no answer is not a wrong one
+	_, _ = w.get(key) // an error is allowed, unlike a stale result
 }
 
 func (w *historyWriter) handle(key int, old, current any) {
@@ -286,7 +293,7 @@ func (w *historyWriter) keepReading(ctx context.Context) {
 	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 		w.mu.Lock()
 		for key := range historyKeys {
-			_, _ = w.get(key) // no answer is not a wrong one
+			_, _ = w.get(key) // an error is allowed, unlike a stale result
 		}
 		w.list()
 		w.mu.Unlock()
@@ -304,7 +311,7 @@ func (w *historyWriter) keepWriting(ctx context.Context, random *rand.Rand) {
 		}
 		done, err := w.write(key, cached, choice, id)
 		switch status, _ := errors.AsType[*apierrors.StatusError](err); {
-		case w.library == clientGo: // which promises nothing
+		case w.library == clientGo: // client-go does not promise read-your-writes
 		case err == nil || informer.IsUndecodable(err):
 			w.noteAndRead(key, done)
 		case status != nil && status.Status().Code == lostResponse && done.how == wrote:
@@ -314,7 +321,8 @@ func (w *historyWriter) keepWriting(ctx context.Context, random *rand.Rand) {
 	}
 }
 
-// write makes one of the writes that fit the cached state, by a choice below 12. It returns what to log if that succeeds.
+// write makes a write that is valid for the cached state. choice, from 0 to 11, selects the kind of
+// write. It returns the observation to log if the write succeeds.
 func (w *historyWriter) write(key int, cached keyState, choice int, id string) (observation, error) {
 	ctx, name, absent := w.Context(), strconv.Itoa(key), cached == keyState{}
 	o := newObject(w.resource, name) // to create, or as a merge patch

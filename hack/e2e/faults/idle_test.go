@@ -23,10 +23,11 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
-// The default has room for two consistency checks of each informer. A shorter time understates the load.
+// The default is long enough for two consistency checks of each informer. A shorter time
+// understates the load.
 var idleDuration = flag.Duration("idle", 11*time.Minute, "for how long TestIdleLoad counts")
 
-// hourlyLoad is what informers ask of the API server in an hour.
+// hourlyLoad is the number of requests and new connections that informers cause in an hour.
 type hourlyLoad struct{ requests, connections int }
 
 // idleShape lists what the informers of one test case watch, and the most load that they may cause.

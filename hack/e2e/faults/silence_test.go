@@ -25,7 +25,7 @@ var silenceDuration = flag.Duration("silence", 90*time.Second, "for how long Tes
 type silentWatches struct {
 	name     string
 	rule     faultproxy.Rule
-	affected int           // how many informers, from the first on
+	affected int           // the number of informers, starting with the first
 	most     time.Duration // how long a change may wait
 }
 
@@ -72,8 +72,9 @@ func TestSilence(t *testing.T) {
 	t.Log("\n| silent | informers | after | longest wait |\n| --- | --- | --- | --- |\n" + strings.Join(rows, "\n"))
 }
 
-// timeChanges creates an object of each resource at once, and then one every two seconds. It returns how long each took to
-// reach the informer of its resource, or a time above limit.
+// timeChanges immediately creates one object of each resource, and then creates another object
+// every two seconds. It returns how long each object took to reach its informer. The time is
+// greater than limit if the object did not arrive.
 func timeChanges(f *e2e.Fixture, resources []schema.GroupVersionResource, informers []cache.SharedIndexInformer,
 	limit time.Duration) []time.Duration {
 	waits := make([]time.Duration, len(resources)+int(*silenceDuration/(2*time.Second)))

@@ -44,8 +44,10 @@ type soakReplica struct {
 	goroutines, heap []int // at rest, after each round
 }
 
-// TestSoak runs a leader and a standby, each with random faults, while WebApps come, change and go. No change may be lost,
-// and neither process may exit or grow. They are measured at rest: under faults, connections and retries would hide a leak.
+// TestSoak runs a leader and a standby, each with random faults, while WebApps are created, changed
+// and deleted. The test fails if a change is lost, or if a process exits or grows. The processes
+// are measured in a pause without faults, because connections and retries would otherwise hide a
+// leak.
 func TestSoak(t *testing.T) {
 	t.Parallel()
 	t.Logf("-seed=%d", *e2e.Seed)
@@ -102,7 +104,8 @@ func soakRound(f *e2e.Fixture, round int, replicas []*soakReplica) []time.Durati
 				own := e2e.NewFixture(t, f.ControlPlane)
 				own.UseNamespace(f.Namespace)
 				for n := 0; ctx.Err() == nil; n++ {
-					// Each WebApp has a new name, so that whatever is kept for a key adds up.
+					// Each WebApp gets a new name, so that any state that leaks per key
+					// accumulates.
 					waits[user] = append(waits[user], liveAndDie(own, fmt.Sprintf("web-%d-%d-%d", round, user, n))...)
 				}
 			})
@@ -112,8 +115,8 @@ func soakRound(f *e2e.Fixture, round int, replicas []*soakReplica) []time.Durati
 	return slices.Concat(waits...)
 }
 
-// liveAndDie takes a WebApp from its creation to its deletion, and returns how long each change waited for the controller.
-// It makes one change at a time, so that none can make up for a lost one.
+// liveAndDie creates, changes and deletes a WebApp, and returns how long each change waited for the
+// controller. It makes one change at a time, so that a later change cannot hide a lost change.
 func liveAndDie(f *e2e.Fixture, name string) (waits []time.Duration) {
 	ctx := f.Context()
 	expect := func(what string, check func() error) {

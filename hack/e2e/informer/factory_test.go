@@ -17,7 +17,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// A generated client cannot decode the response to a patch of an undecodable object. That is no failure, but a conflict is.
+// A generated client cannot decode the response when it patches an undecodable object.
+// finalizer.Remove must ignore that error, but must still return a conflict.
 func TestFinalizerOfUndecodable(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))

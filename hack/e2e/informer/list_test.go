@@ -43,7 +43,8 @@ type freeForm struct {
 	} `json:"spec"`
 }
 
-// Objects that the API server accepts stop no kind of informer, neither in a watch nor in a list.
+// No object that the API server accepts can stop an informer of any kind, whether the object
+// arrives in a watch or in a list.
 func TestHostileObjects(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -87,9 +88,10 @@ func TestHostileObjects(t *testing.T) {
 
 // The API server ends a list after a timeout, and the informer has to ask for a smaller page.
 //
-// The passing of time is the subject. A page of the size that the informer tries second has a timeout of 1 second instead
-// of 60, and is read so slowly that it cannot fit: it is several times as large as the connection's buffers. All other
-// pages may take any time, so a slow machine changes nothing.
+// This test depends on real time. For the second page size that the informer tries, the timeout is
+// 1 second instead of 60. Such a page is several times as large as the connection's buffers, and is
+// read too slowly to finish in time. All other pages can take any time, so a slow machine does not
+// change the result.
 func TestSlowList(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -126,7 +128,8 @@ func TestSlowList(t *testing.T) {
 	}
 }
 
-// A failure of a later page loses nothing, and neither does an undecodable object on any page.
+// The informer loses no objects if a later page of a list fails, or if any page contains an
+// undecodable object.
 func TestPageFails(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -19,7 +19,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// untypedRoute returns an ApplicationRoute, which is undecodable if timeout is no duration.
+// untypedRoute returns an ApplicationRoute, which is undecodable if timeout is not a valid
+// duration.
 func untypedRoute(name, timeout string) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "networking.tejo.dev/v1alpha1",
@@ -33,7 +34,8 @@ func untypedRoute(name, timeout string) *unstructured.Unstructured {
 	}}
 }
 
-// What handlers and listers see of objects that are, become and stop being undecodable.
+// TestUndecodable checks what handlers and listers see when an object is undecodable from the
+// start, becomes undecodable, or is repaired.
 func TestUndecodable(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -110,7 +112,8 @@ func TestUndecodable(t *testing.T) {
 	expectGet("good", "not found")
 }
 
-// An object that leaves the selector while it is undecodable is gone, and one that comes into it is there.
+// An undecodable object is removed from the cache when it stops matching the selector, and is added
+// when it starts matching.
 func TestSelector(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))

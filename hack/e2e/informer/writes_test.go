@@ -28,7 +28,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// Listers return every kind of write while no watch is open, and forget it when the watch has caught up.
+// Listers show the result of every kind of write, even while no watch is open. The informer forgets
+// the recorded writes when the watch has caught up.
 func TestReadYourWrites(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))

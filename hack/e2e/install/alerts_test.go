@@ -17,7 +17,8 @@ const (
 	informerAlertsFile = "../../../manifests/monitoring/informers/prometheusrule.yaml"
 )
 
-// extractCommand returns the command that a PrometheusRule recommends for making a rule file of it.
+// extractCommand returns the command that a PrometheusRule manifest recommends for converting it to
+// a plain rule file.
 func extractCommand(t *testing.T, file string) string {
 	return regexp.MustCompile(`#   (sed .*) >`).FindStringSubmatch(e2e.ReadFile(t, file))[1]
 }
@@ -28,7 +29,7 @@ func extractRules(t *testing.T, file string) string {
 	return string(e2e.Output(t, sed))
 }
 
-// testRules has promtool check the alerts and run test cases on them.
+// testRules uses promtool to check the alerts and to run the given test cases on them.
 func testRules(t *testing.T, cases string) {
 	promtool, dir := e2e.LookPath(t, "promtool"), t.TempDir()
 	files := map[string]string{

@@ -113,7 +113,8 @@ patches:
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			// The release is in another namespace than kustomize's. Its name is a number unless a template quotes it.
+			// The release uses a different namespace than the kustomize manifests. YAML parses the
+			// namespace 123 as a number unless the template quotes it.
 			template := exec.Command(helm, "template", chart, chartImage, "--namespace=123", "--values=-")
 			template.Stdin = strings.NewReader(x.values)
 			got := e2e.Output(t, template)
@@ -227,7 +228,8 @@ func TestChartLifecycle(t *testing.T) {
 	helm("install", "steadwatch", chart, chartImage) // adopts the CRDs that were kept
 }
 
-// The runbooks send their readers to one command of docs/install.md, and name values to add to it.
+// The runbooks refer to one Helm command in docs/install.md, and name values to add to it. This
+// test runs that command.
 func TestHelmCommandOfTheRunbooks(t *testing.T) {
 	t.Parallel()
 	helm := controlplane.Helm(t)

@@ -28,8 +28,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
-// TestImage installs with "make deploy", and then does the kubelet's part: it pulls the image and runs it. It is long
-// because a release shares no build cache with the tests. .ci/run runs it all the same.
+// TestImage installs with "make deploy", and then pulls the image and runs it, as a kubelet would.
+// It is a long test because a release shares no build cache with the tests. .ci/nightly runs it.
 func TestImage(t *testing.T) {
 	umoci, crun := e2e.LookPath(t, "umoci"), e2e.LookPath(t, "crun")
 	if exec.Command("unshare", "--mount", "--pid", "--fork", "true").Run() != nil {

@@ -20,8 +20,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
 )
 
-// TestInstall runs the binary with the flags and the permissions that it has after `kubectl apply -k`. The first time that is
-// for single namespaces and with the permission to list Secrets, the second time for the whole cluster.
+// TestInstall runs the binary with the flags and the permissions that it has after `kubectl apply
+// -k`. The first installation covers single namespaces and has the permission to list Secrets. The
+// second installation covers the whole cluster.
 func TestInstall(t *testing.T) {
 	t.Parallel()
 	control := controlplane.ForTest(t, e2e.ControlPlaneConfig()) // the manifests have another CRD than the other tests
@@ -123,8 +124,9 @@ func expectPodExplained(f *e2e.Fixture, p *e2e.Process) {
 	f.WaitForResponse("http://"+p.DebugAddress+"/debug/explain?kind=webapp&key="+f.Namespace+"/web", "no node is free")
 }
 
-// orphanAndAdopt checks that the next WebApp and ApplicationRoute adopt every kind of child. It goes on from tryEverything,
-// and does the work of the garbage collector.
+// orphanAndAdopt checks that a recreated WebApp and ApplicationRoute adopt every kind of child. It
+// continues from the state that tryEverything leaves, and orphans the children in place of the
+// garbage collector.
 func orphanAndAdopt(f *e2e.Fixture) {
 	f.Helper()
 	client := dynamic.NewForConfigOrDie(f.ControlPlane.Config())

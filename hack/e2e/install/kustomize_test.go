@@ -18,7 +18,8 @@ import (
 // mayBeReference matches the path of each field whose name suggests that it refers to something.
 var mayBeReference = regexp.MustCompile(`(?i)(name|ref|reference|image|secret|configmap|service|serviceaccount|subdomain)$`)
 
-// references has the ends of such paths, by the kind that they refer to. A new field of a CRD that matches none fails the test.
+// references maps each kind to the path suffixes of the fields that refer to that kind. The test
+// fails if a CRD field matches mayBeReference but is not listed here.
 var references = map[string][]string{
 	"image":     {"spec/image", "containers/image", "initContainers/image", "image/reference"},
 	"ConfigMap": {"configRef", "configMap/name", "configMapRef/name", "configMapKeyRef/name"},
@@ -32,7 +33,7 @@ var references = map[string][]string{
 	"PriorityClass":         {"priorityClassName"},
 
 	"": {
-		// These are no names of objects.
+		// These fields do not name objects.
 		"metadata/name", "containers/name", "initContainers/name", "containerName", "env/name", "ports/name", "httpHeaders/name",
 		"volumes/name", "volumeMounts/name", "volumeDevices/name", "options/name", "os/name", "schedulingGates/name", "hostname",
 		"resourceClaims/name", "evictionResponders/name", "schedulerName", "signerName", "sectionName", "grpc/service", "runAsUserName",
@@ -44,7 +45,8 @@ var references = map[string][]string{
 	},
 }
 
-// referredObjects has one object of each of those kinds, except for those that a generator makes.
+// referredObjects holds one object of each kind in references, except for the kinds that a
+// kustomize generator creates.
 const referredObjects = `
 {apiVersion: v1, kind: Service, metadata: {name: service}}
 ---
@@ -56,7 +58,8 @@ const referredObjects = `
 ---
 {apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: priorityclass}}`
 
-// It fills in every field of both CRDs that refers to something, and has kustomize rename all that they refer to.
+// This test sets every reference field of both CRDs, and lets kustomize rename all the referenced
+// objects.
 func TestKustomizeRewritesEveryReference(t *testing.T) {
 	t.Parallel()
 	for kind, crd := range map[string]string{
@@ -168,7 +171,9 @@ func readSchema(t *testing.T, file string) (apiVersion string, spec openAPISchem
 	return crd.Spec.Group + "/" + version.Name, version.Schema.OpenAPIV3Schema.Properties["spec"]
 }
 
-// fillReferences returns a value for a schema in which each reference is set to nameOf its kind, or nil if it has no reference.
+// fillReferences returns a value for the schema in which each reference field is set to
+// nameOf(kind), where kind is the referenced kind. It returns nil if the schema contains no
+// reference field.
 func fillReferences(t *testing.T, schema openAPISchema, path string, nameOf func(kind string) string) any {
 	t.Helper()
 	switch schema.Type {

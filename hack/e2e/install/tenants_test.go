@@ -54,8 +54,9 @@ func TestEditorsWriteRoutesOnlyByOptIn(t *testing.T) {
 	}
 }
 
-// The alerts are evaluated on what the binary exports when one of its namespaces is gone, together with its
-// RoleBinding, and the tenant of the other has made mistakes.
+// This test evaluates the alerts on the real metrics of a binary that watches two namespaces. One
+// namespace is missing, together with its RoleBinding. The tenant of the other namespace has made
+// mistakes.
 func TestAlertsOfAMissingNamespace(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewNamespacedInstall(t)

@@ -28,8 +28,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
 
-// behindFailingServer returns the config of a load balancer with two API servers. After fail, the connections that are
-// open lead to broken, and new ones to the control plane.
+// behindFailingServer returns a config for a load balancer in front of two API servers. After fail
+// is called, the handler broken serves the connections that are already open, and new connections
+// go to the control plane.
 func behindFailingServer(f *e2e.Fixture, broken http.HandlerFunc) (_ *rest.Config, fail func()) {
 	target, err := url.Parse(f.ControlPlane.Config().Host)
 	f.Must(err)

@@ -29,9 +29,10 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// Controllers that come and go leave nothing behind, and do not disturb one that shares an informer with them.
+// Controllers that are added and stopped leak nothing, and do not disturb another controller that
+// shares an informer with them.
 //
-// It measures the whole process, so it is not parallel.
+// The test measures the whole process, so it does not run in parallel.
 func TestControllersComeAndGo(t *testing.T) {
 	const rounds, atOnce = 200, 5 // a round mostly waits
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -44,7 +45,7 @@ func TestControllersComeAndGo(t *testing.T) {
 	config := f.ControlPlane.Config()
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		if transport, ok := next.(*http.Transport); ok {
-			transport.IdleConnTimeout = 0 // so it also closes no connection that an informer has left open
+			transport.IdleConnTimeout = 0 // also keeps a leaked connection visible
 		}
 		return next
 	})
@@ -106,14 +107,14 @@ func TestControllersComeAndGo(t *testing.T) {
 		})
 	}
 
-	play(0, atOnce) // what is allocated on first use is no leak
+	play(0, atOnce) // warm up: allocations on first use are not leaks
 	series, goroutines, heap := metricSeries(m), runtime.NumGoroutine(), liveHeap()
 	play(atOnce, atOnce+rounds)
 	poll.Eventually(t, "the process to return to where it was", func() error {
 		if got := metricSeries(m); !got.Equal(series) {
 			return fmt.Errorf("got a difference of the series %q, want none", sets.List(got.SymmetricDifference(series)))
 		}
-		if got := runtime.NumGoroutine(); got > goroutines { // those of earlier tests may have ended
+		if got := runtime.NumGoroutine(); got > goroutines { // fewer is fine
 			return fmt.Errorf("got %d goroutines, want at most %d", got, goroutines)
 		}
 		if got := liveHeap(); got > heap+heap/10 {
@@ -125,11 +126,12 @@ func TestControllersComeAndGo(t *testing.T) {
 	f.Check("lists of the shared informer", e2e.Equal(lists.Load(), listsBefore))
 }
 
-// addUntilReconciled adds a controller with handlers on the shared ConfigMaps and an informer of its own. Its first reconcile
-// stops it, and reports whether its lister works.
+// addUntilReconciled adds a controller that has handlers on the shared ConfigMap informer, and a
+// Secret informer of its own. The first reconcile stops the controller, and sends nil to result if
+// the lister works.
 func addUntilReconciled(ctx context.Context, m *manager.Manager, name string, result chan<- error) error {
 	ctx, stop := context.WithCancel(ctx)
-	ballast := make([]byte, 256<<10) // so that a handler that is kept shows in the heap
+	ballast := make([]byte, 256<<10) // makes a leaked handler visible in the heap
 	var once sync.Once
 	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
 		cached := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
@@ -166,7 +168,8 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: reader}
 subjects: [{kind: ServiceAccount, name: reader, namespace: NAMESPACE}]
 `
 
-// An informer that a reconcile requests, and that RBAC forbids, holds up neither other objects nor /readyz.
+// A reconcile requests an informer for a kind that RBAC forbids. This must not block other objects
+// or /readyz.
 func TestForbiddenKindHoldsUpOnlyItsObject(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -232,7 +235,7 @@ func metricSeries(m *manager.Manager) sets.Set[string] {
 
 func liveHeap() uint64 {
 	runtime.GC()
-	runtime.GC() // a sync.Pool survives the first
+	runtime.GC() // a sync.Pool survives the first collection
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return stats.HeapAlloc

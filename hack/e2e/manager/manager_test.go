@@ -34,8 +34,9 @@ func newBareManager(f *e2e.Fixture, config *rest.Config) *manager.Manager {
 	return m
 }
 
-// The manager waits for an informer that has no handler, but only in its namespace. A reconcile that hangs does not
-// block the shutdown, and cannot write afterwards.
+// The manager waits for an informer to sync even if it has no handler, but delays only the
+// reconciles in that informer's namespace. A reconcile that hangs does not block the shutdown, and
+// cannot write afterwards.
 func TestManagerWaitsForEachNamespace(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -89,7 +90,8 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 	}
 }
 
-// Without election and canary there is no Lease. The embedder's checks, metrics and tasks work.
+// A manager without leader election and without a canary creates no Lease. The checks, metrics and
+// tasks that the caller adds still work.
 func TestManagerExtensions(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))

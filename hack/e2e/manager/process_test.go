@@ -51,7 +51,8 @@ func TestProcess(t *testing.T) {
 	f.WaitForDeployment("changed by the next one", e2e.HasImage("web:2"))
 }
 
-// A leader that was stopped past its lease writes nothing when it goes on, though it has something to write, and ends.
+// A leader is suspended until its Lease has expired. When it resumes, it must exit without writing,
+// even though it has pending work.
 func TestFormerLeaderWritesNothing(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))

@@ -62,7 +62,8 @@ func TestShards(t *testing.T) {
 
 	standby := f.RunBinary(f.ControlPlane.KubeconfigFile(), "--shard=a")
 	for n := range count {
-		apply(n, shards[(n+1)%3], "") // without replicas, the new shard has to keep the number that it finds
+		// The new spec omits replicas, so the new shard has to keep the current number.
+		apply(n, shards[(n+1)%3], "")
 		if n == count/2 {
 			f.Must(leaders[1].Kill())
 			leaders[1] = standby

@@ -41,8 +41,9 @@ type takeovers struct {
 	edits   int
 }
 
-// BenchmarkTakeover measures the time from the election of a healthy standby to its first write, which is for a WebApp that
-// was edited just as the old leader ended. Give it a number of takeovers, as in -benchtime=10x.
+// BenchmarkTakeover measures the time from the election of a healthy standby to its first write.
+// That write is for a WebApp that was edited just after the old leader exited. Set the number of
+// takeovers with -benchtime, for example -benchtime=10x.
 func BenchmarkTakeover(b *testing.B) {
 	binaries := strings.Split(*takeoverBinaries, ",")
 	if *takeoverBinaries == "" {
@@ -80,7 +81,7 @@ func BenchmarkTakeover(b *testing.B) {
 	}
 }
 
-// hasReconciledAll returns nil if the queue of WebApps has had all of them, and is empty again.
+// hasReconciledAll returns nil if all WebApps have been enqueued and the queue is empty again.
 func hasReconciledAll(p *e2e.Process) error {
 	var adds, depth float64
 	for line := range strings.Lines(e2e.HTTPGet("http://" + p.MetricsAddress + "/metrics")) {
@@ -93,7 +94,8 @@ func hasReconciledAll(p *e2e.Process) error {
 	return nil
 }
 
-// takeOver ends the leader, edits a WebApp, and returns the time from the Lease's next holder to the Deployment's change.
+// takeOver terminates the leader and edits a WebApp. It returns the time from the election of the
+// next leader until the Deployment changes.
 func (c *takeovers) takeOver(b *testing.B, leader *e2e.Process) time.Duration {
 	must := func(err error) {
 		b.Helper()
@@ -129,7 +131,8 @@ func (c *takeovers) takeOver(b *testing.B, leader *e2e.Process) time.Duration {
 	return end.Sub(start)
 }
 
-// timeOfEvent yields when the first matching object arrives, or the zero time if the watch ends before.
+// timeOfEvent returns a channel that receives the time at which the first matching object arrives.
+// The channel yields the zero time if the watch ends first.
 func timeOfEvent[T runtime.Object](events watch.Interface, matches func(T) bool) <-chan time.Time {
 	result := make(chan time.Time, 1)
 	go func() {

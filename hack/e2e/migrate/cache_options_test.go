@@ -28,7 +28,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 )
 
-// Whatever its options are, a cache returns the same with our informers as with client-go's.
+// For each set of options, a controller-runtime cache returns the same objects with our informers
+// as with client-go's informers.
 func TestCacheOptions(t *testing.T) {
 	x, y := newRouteFixture(t), newRouteFixture(t)
 	for _, f := range []*routeFixture{x, y} {
@@ -94,7 +95,8 @@ func TestFirstGetLeavesNothingInTheCache(t *testing.T) {
 	}
 }
 
-// withTimeout bounds a call that waits for an informer to sync, so that one that never does fails the test.
+// withTimeout returns a context for a call that waits for an informer to sync. If the informer
+// never syncs, the test fails instead of hanging.
 func withTimeout(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)

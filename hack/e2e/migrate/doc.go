@@ -1,3 +1,4 @@
-// Package migrate tests docs/migrate.md: operators on controller-runtime, on a generated informer
-// factory, or on neither adopt the informers and the queue.
+// Package migrate tests the steps in docs/migrate.md, which migrate an existing operator to
+// Steadwatch's informers and queue. It covers operators that use controller-runtime, a generated
+// informer factory, or neither.
 package migrate

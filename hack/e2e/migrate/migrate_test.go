@@ -64,7 +64,7 @@ func TestUndecodableObjectIsReported(t *testing.T) {
 		f.storeFoo("bad", "2")
 		f.waitForMetric(p, "undecodable_objects", "0")
 		f.waitForList(p, "bad", "good")
-		f.waitForOneEvent() // still, although two replicas have seen the object
+		f.waitForOneEvent() // only one, although two replicas have seen the object
 	})
 }
 

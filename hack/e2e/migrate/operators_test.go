@@ -1,5 +1,6 @@
-// docs/migrate.md quotes this file, in which an operator of each of three kinds adopts the informers.
-// The variables at the start of each function exist so that the quoted lines read as they would in an operator's main.
+// docs/migrate.md quotes this file, which migrates three kinds of operators to the informers. The
+// variables at the start of each function exist so that the quoted lines read as they would in an
+// operator's main function.
 
 package migrate
 
@@ -30,8 +31,7 @@ import (
 
 var fooResource = api.SchemeGroupVersion.WithResource("foos")
 
-// environment is what an operator has before it adopts the informers.
-// The variables at the start of each function exist so that the quoted lines read as they would in an operator's main.
+// environment holds what an operator already has before it migrates to the informers.
 type environment struct {
 	config    *rest.Config
 	namespace string
@@ -45,7 +45,8 @@ type operator struct {
 	list    func(context.Context) (names []string, _ error)
 }
 
-// completeList is the list of a reconcile that computes one result from all Foos.
+// completeList lists the Foos for a reconcile that computes one result from all of them. It returns
+// an error if the list could be incomplete.
 func (o operator) completeList(ctx context.Context) ([]string, error) {
 	monitor := o.monitor
 	if err := monitor.ListError("", fooResource, metav1.NamespaceAll, labels.Everything()); err != nil {

@@ -47,8 +47,9 @@ func newFairQueue(name string, _ workqueue.TypedRateLimiter[ctrl.Request]) workq
 	return fairQueue{controller.NewQueue(name, controller.Options{})}
 }
 
-// The only worker is held while ten keys of one namespace arrive, and then one of another. All are new objects, so
-// controller-runtime's own queue would serve that one last.
+// The only worker is blocked while ten keys of one namespace arrive, followed by one key of another
+// namespace. All keys belong to new objects, so controller-runtime's own queue would serve the
+// other namespace last.
 func TestFairQueueServesAnotherNamespaceNext(t *testing.T) {
 	t.Parallel()
 	busy, quiet := newFixture(t), newFixture(t)
@@ -123,7 +124,8 @@ func (r *recordingReconciler) Reconcile(ctx context.Context, request ctrl.Reques
 	return ctrl.Result{}, nil
 }
 
-// waitFor waits until a number of reconciles of one Foo have begun, and returns the names of all so far.
+// waitFor waits until want reconciles of the named Foo have started. It returns the names from all
+// reconciles so far.
 func (r *recordingReconciler) waitFor(t *testing.T, name string, want int) (names []string) {
 	t.Helper()
 	poll.Eventually(t, "the reconciles of "+name, func() error {
@@ -142,7 +144,8 @@ func count(names []string, name string) int {
 	return len(slices.DeleteFunc(slices.Clone(names), func(other string) bool { return other != name }))
 }
 
-// waitForDepth reads controller-runtime's own registry, where the guide says that the metrics of the queue stay.
+// waitForDepth waits until the queue's depth metric equals want. It reads controller-runtime's own
+// registry, because the guide says that the queue's metrics stay there.
 func waitForDepth(t *testing.T, want float64) {
 	t.Helper()
 	poll.Eventually(t, "workqueue_depth", func() error {

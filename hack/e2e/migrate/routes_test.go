@@ -54,7 +54,7 @@ func (f *routeFixture) key(name string) client.ObjectKey {
 	return client.ObjectKey{Namespace: f.namespace, Name: name}
 }
 
-// route is unstructured, so that its timeout can be undecodable.
+// route returns an unstructured ApplicationRoute, so that its timeout can be undecodable.
 func (f *routeFixture) route(name, timeout string) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "networking.tejo.dev/v1alpha1",
@@ -122,7 +122,7 @@ func (o *routeOperator) Reconcile(ctx context.Context, request ctrl.Request) (ct
 	return ctrl.Result{}, nil
 }
 
-// lastRead is empty before the first reconcile.
+// lastRead returns what the last reconcile of a route has read, or "" before the first reconcile.
 func (o *routeOperator) lastRead(key client.ObjectKey) string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -139,7 +139,8 @@ func (o *routeOperator) waitUntilRead(key client.ObjectKey, want string) {
 	})
 }
 
-// One undecodable object keeps plain controller-runtime from reconciling any.
+// With plain controller-runtime, one undecodable object prevents the reconciles of all objects of
+// its kind.
 func TestUndecodableObjectStopsOnlyItself(t *testing.T) {
 	f := newRouteFixture(t)
 	f.createRoute("good", "5s")

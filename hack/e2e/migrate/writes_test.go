@@ -32,7 +32,8 @@ import (
 
 // docs/migrate.md quotes the lines of this file that call ReadYourWrites.
 
-// newManager returns a manager that has adopted the informers, for one namespace.
+// newManager returns a controller-runtime manager for one namespace that uses Steadwatch's
+// informers.
 func newManager(config *rest.Config, namespace string, readsItsWrites bool) (ctrl.Manager, error) {
 	scheme := runtime.NewScheme()
 	if err := (&runtime.SchemeBuilder{clientgoscheme.AddToScheme, api.AddToScheme}).AddToScheme(scheme); err != nil {
@@ -189,7 +190,8 @@ func TestSweepFindsDuplicateChildrenOnlyWithoutReadYourWrites(t *testing.T) {
 				},
 			}
 			if test.wantDuplicate {
-				scenario.Timeout = 3 * time.Second // a short one could cause a false alarm, but cannot hide a finding
+				// A short timeout can cause a false finding, but cannot hide a real finding.
+				scenario.Timeout = 3 * time.Second
 			}
 
 			report, err := sweep.Run(t.Context(), scenario, sweep.Options{Only: regexp.MustCompile(test.runs)})

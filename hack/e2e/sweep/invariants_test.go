@@ -22,7 +22,8 @@ import (
 
 const goneBeforePods = "the WebApp is gone before its pods"
 
-// checkInvariants finds the mistakes that a correct final state hides.
+// checkInvariants checks one change of the objects. It finds temporary mistakes that a correct
+// final state would hide.
 func checkInvariants(before, after sweep.Objects) error {
 	b, a := sweepObjects{before}, sweepObjects{after}
 	return errors.Join(checkDrain(b, a), checkReady(b, a), checkListenerSet(b, a))
@@ -60,7 +61,7 @@ func typed[T any](o *unstructured.Unstructured) *T {
 	return result
 }
 
-// IsReady reports whether the WebApp or ApplicationRoute claims to be Ready for its latest spec.
+// isReady reports whether the WebApp or ApplicationRoute claims to be Ready for its latest spec.
 func (s sweepObjects) isReady() bool {
 	if app := s.app(); app != nil {
 		return isTrueFor(app, app.Status.Conditions, "Ready")

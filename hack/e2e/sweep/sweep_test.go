@@ -2,8 +2,9 @@
 
 package sweep
 
-// These tests sweep the real binary: see docs/sweep.md. The garbage collector and the Deployment controller are the real ones. The
-// gateway is simulated, and accepts everything. invariants_test.go has what must never happen on the way.
+// These tests run the sweep (see docs/sweep.md) on the real binary, with the real garbage collector
+// and Deployment controller. The gateway is simulated, and accepts everything. invariants_test.go
+// defines the conditions that must hold throughout a run.
 
 import (
 	"context"
@@ -37,7 +38,8 @@ import (
 
 type sweepSteps = []sweep.Step
 
-// faultsIn returns a scenario with faults in one step. They may last through the next one.
+// faultsIn returns the steps setup, swept and then, in that order. Faults are injected only in
+// swept, but they can last through the next step.
 func faultsIn(setup sweepSteps, swept sweep.Step, then ...sweep.Step) sweepSteps {
 	steps := slices.Concat(setup, sweepSteps{swept}, then)
 	for i := range steps {
@@ -124,7 +126,8 @@ func TestSweep(t *testing.T) {
 	}
 }
 
-// acceptEverything plays a gateway. An update fails if its object has changed since, and then there is another event.
+// acceptEverything simulates a gateway that accepts every object. A status update that fails with a
+// conflict needs no retry, because the newer object causes another event.
 func acceptEverything(ctx context.Context, config *rest.Config) error {
 	client := gatewayclient.NewForConfigOrDie(config)
 	accept := func(o any) {
@@ -158,8 +161,9 @@ func acceptEverything(ctx context.Context, config *rest.Config) error {
 	return nil
 }
 
-// A controller that adds its finalizer after the children passes every test without faults. If it is down in between, a
-// WebApp can be deleted without a drain.
+// A controller that adds its finalizer after creating the children passes every test without
+// faults. But if the controller is down between these two writes, a WebApp can be deleted without a
+// drain.
 func TestSweepFindsLateFinalizer(t *testing.T) {
 	scenario := newSweep(t)
 	correct := scenario.Controller
@@ -205,7 +209,8 @@ func dropFinalizerBeforeDeployment(r *http.Request, next http.RoundTripper) (*ht
 	return next.RoundTrip(r)
 }
 
-// The reader of docs/sweep.md gets the report that it shows, and none after its fix.
+// The commands in docs/sweep.md print the report that the page shows. After the fix on that page,
+// they report no findings.
 func TestSweepGuide(t *testing.T) {
 	guide := e2e.ReadFile(t, "../../../docs/sweep.md")
 	block := func(language string) string {

@@ -7,7 +7,8 @@ import (
 	"github.com/steadwatch/steadwatch/hack/e2e"
 )
 
-// The child's watch is silent, so after the second edit the cached child matches the spec and the real one does not.
+// The child's watch is silent. After the second edit, the cached child matches the spec, but the
+// child on the API server does not.
 func TestLostResponseCausesNoFalseReady(t *testing.T) {
 	t.Parallel()
 	for _, listsFail := range []bool{false, true} {

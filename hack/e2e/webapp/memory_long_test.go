@@ -18,7 +18,8 @@ import (
 
 var largeWebApps = flag.Int("large-webapps", 3, "how many WebApps TestLargestWebAppsFitTheMemoryLimit stores")
 
-// repeat returns a JSON list of items, in each of which # stands for its number in base 36.
+// repeat returns a JSON list of count copies of item. In each copy, # is replaced with the index in
+// base 36.
 func repeat(count int, item string) string {
 	items := make([]string, count)
 	for n := range items {
@@ -27,8 +28,9 @@ func repeat(count int, item string) string {
 	return strings.Join(items, ",")
 }
 
-// Each template fills most of what the API server admits with what takes the most memory for a byte of JSON: strings in the WebApp,
-// and variables in the managedFields of its Deployment. SECURITY.md gives the result.
+// Each template is almost as large as the API server allows. It is filled with the content that
+// needs the most memory per byte of JSON. For the WebApp, that content is strings. For the
+// managedFields of its Deployment, it is environment variables. SECURITY.md gives the result.
 func TestLargestWebAppsFitTheMemoryLimit(t *testing.T) {
 	const limitMiB = 512 // of manifests/base/controller/deployment.yaml
 	variables := `"image": "a", "env": [` + repeat(10_000, `{"name":"#"}`) + `]`

@@ -9,7 +9,8 @@ import (
 	"github.com/steadwatch/steadwatch/hack/e2e"
 )
 
-// It lets the first call of kubectl in a recipe fail, then the second, and so on, until the recipe has no call left to fail.
+// This test runs each recipe repeatedly. It makes the first kubectl call fail, then the second
+// call, and so on, until every call has failed once.
 func TestMovesSurviveTheFailureOfAnyCommand(t *testing.T) {
 	control := clusterForMoves(t)
 	for name, x := range map[string]struct {

@@ -93,7 +93,7 @@ func TestMovesKeepTheEndpoints(t *testing.T) {
 
 			m.finish(moveIn)
 			m.finish(moveOut)
-			m.stopAtPods(moveIn, moveOut) // the Service has been a WebApp's before
+			m.stopAtPods(moveIn, moveOut) // this time, a WebApp owned the Service before
 			m.finish(moveIn)
 		},
 		"out with pods that never become ready": func(m *move) {
@@ -146,7 +146,8 @@ func clusterForMoves(t *testing.T) *controlplane.ControlPlane {
 	return f.ControlPlane
 }
 
-// move is a namespace with an application, and the terminal of somebody who moves it.
+// move holds a namespace with an application, and simulates the terminal of a user who moves the
+// application into or out of a WebApp.
 type move struct {
 	*e2e.Fixture
 	clusterIP   string
@@ -200,7 +201,8 @@ func (m *move) stop(r recipe, want ...string) {
 	m.Check(r.heading, e2e.Contains(output, append(want, "To go back")...))
 }
 
-// stopAtPods pastes a recipe whose new pods fit no node. It must fail, and name the way back.
+// stopAtPods pastes a recipe whose new pods cannot be scheduled. The recipe must fail, and its
+// output must name back, which is the recipe that undoes the move.
 func (m *move) stopAtPods(r, back recipe) {
 	m.Helper()
 	m.stop(r.with("nodeSelector: {}", "nodeSelector: {pool: none}").with("DeadlineSeconds: 600", "DeadlineSeconds: 5"), back.heading)
@@ -234,7 +236,7 @@ func (m *move) paste(r recipe) (output string, succeeded bool) {
 	shell := m.AsAdmin(e2e.LookPath(m, "bash"), "--norc", "--noediting", "-i")
 	shell.Dir = dir
 	shell.Env = append(shell.Env, "PATH="+dir+":"+os.Getenv("PATH"), "HISTFILE=/dev/null", "PS1=", "PS2=")
-	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // or it would take over the terminal of go test
+	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // so that it does not take over the terminal of go test
 	const noProxyToWaitFor = "sleep() { true; }\n"
 	shell.Stdin = strings.NewReader(noProxyToWaitFor + commands + "echo the status is $?\n")
 	out, err := shell.CombinedOutput()
@@ -285,8 +287,9 @@ func (m *move) watchEndpoints() {
 	}()
 }
 
-// waitForPods waits until there are two pods, which are those of a WebApp or of none, and are the Service's ready endpoints.
-// It returns their names.
+// waitForPods waits until there are exactly two pods, and both are ready endpoints of the Service.
+// The pods must belong to the given WebApp, or to no WebApp if webApp is empty. It returns their
+// names.
 func (m *move) waitForPods(webApp string) string {
 	m.Helper()
 	var names []string

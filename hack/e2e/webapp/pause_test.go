@@ -18,7 +18,8 @@ import (
 
 // The tests of the pause run cmd/controller, because it is the manager that skips the reconciles.
 
-// setPauseAnnotation takes a JSON string, or null to remove the annotation.
+// setPauseAnnotation sets the pause annotation of the WebApp. value is a JSON string, or null to
+// remove the annotation.
 func setPauseAnnotation(f *e2e.Fixture, value string) {
 	f.Helper()
 	patch := fmt.Appendf(nil, `{"metadata": {"annotations": {"steadwatch.tejo.dev/paused": %s}}}`, value)

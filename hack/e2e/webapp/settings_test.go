@@ -56,7 +56,7 @@ func TestRolloutSettingsReachTheDeploymentAndLeaveIt(t *testing.T) {
 
 	playSettings(f, []settingsStep{
 		{`{}`, defaults},
-		{`{"strategy": {"type": "Recreate"}}`, recreate}, // the API server's defaults are in the way
+		{`{"strategy": {"type": "Recreate"}}`, recreate}, // the default rollingUpdate must be removed
 		{reset, defaults},
 		{
 			`{"strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0}},
@@ -70,7 +70,8 @@ func TestRolloutSettingsReachTheDeploymentAndLeaveIt(t *testing.T) {
 	}, describe)
 
 	f.PatchDeployment(types.MergePatchType, `{"spec": {"strategy": {"rollingUpdate": {"maxSurge": 3}}}}`)
-	playSettings(f, []settingsStep{{`{"strategy": {"type": "Recreate"}}`, recreate}}, describe) // so is another writer's value
+	// A rollingUpdate that another writer has set must be removed too.
+	playSettings(f, []settingsStep{{`{"strategy": {"type": "Recreate"}}`, recreate}}, describe)
 }
 
 func TestServiceSettingsReachTheServiceAndLeaveIt(t *testing.T) {

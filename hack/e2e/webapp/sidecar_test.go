@@ -19,7 +19,8 @@ func TestInjectedSidecarSurvivesASwitchToRecreateAndBack(t *testing.T) {
 		`[{"op": "add", "path": "/spec/template/spec/containers/-", "value": {"name": "sidecar", "image": "sidecar"}}]`)
 
 	for _, strategy := range []appsv1.DeploymentStrategyType{"Recreate", "RollingUpdate"} {
-		// The API server rejects Recreate beside the default rollingUpdate. The nodeSelector has nothing to do with that.
+		// The API server rejects Recreate together with the default rollingUpdate. The nodeSelector
+		// is an unrelated change that must be applied as well.
 		f.PatchApp(`{"strategy": {"type": "` + string(strategy) + `"},
 			"template": {"spec": {"nodeSelector": {"pool": "a"}, "containers": [{"name": "app"}]}}}`)
 		d := f.WaitForDeployment("the new strategy", func(d *appsv1.Deployment) bool { return d.Spec.Strategy.Type == strategy })

@@ -15,14 +15,15 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// The old shard never sees the move, but it sees the children leave.
+// A WebApp moves to another shard. The old shard never sees that change of the WebApp, but it sees
+// the children leave its cache.
 func TestOldShardUndoesNothing(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		from, to     string
 		spec         string // changes with the move
-		editConfig   bool   // before the move, which the old shard does not see either
-		deleteConfig bool   // which the old shard sees, so that it only scales
+		editConfig   bool   // before the move; the old shard does not see the edit
+		deleteConfig bool   // the old shard sees the deletion, and then only scales
 		want         func(*appsv1.Deployment) bool
 	}{
 		"with a new image":      {to: "blue", spec: `{"image": "web:2"}`, want: e2e.HasImage("web:2")},
@@ -89,7 +90,7 @@ func TestOldShardUndoesNothing(t *testing.T) {
 	}
 }
 
-// The test is the garbage collector.
+// The test deletes the children itself, in place of the garbage collector.
 func TestChildOfADeletedOwnerIsCreatedAtMostOnce(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"httproutes", "deployments"} {

@@ -64,8 +64,9 @@ func randomPodSpec(r *rand.Rand) string {
 		"terminationGracePeriodSeconds: 45", "automountServiceAccountToken: false", "dnsPolicy: Default") + "}"
 }
 
-// withoutEmptyStructs serializes a spec. Server-side apply drops a struct together with its last field, even if the
-// configuration still has it as {}. For these structs, that means the same.
+// withoutEmptyStructs serializes a spec without its empty structs. Server-side apply drops a struct
+// together with its last field, even if the configuration still contains the struct as {}. For
+// these structs, empty and absent are equivalent.
 func withoutEmptyStructs(spec appsv1.DeploymentSpec) string {
 	text := strings.ReplaceAll(e2e.ToJSON(spec), ",", "")
 	for _, name := range []string{"capabilities", "securityContext", "lifecycle", "affinity"} {
@@ -180,7 +181,8 @@ func TestConfigMapOfTemplateRollsPods(t *testing.T) {
 	}
 }
 
-// The Deployment is spelled out, because a controller that applies another pod template rolls the pods of every WebApp.
+// The expected Deployment is written out in full, because any change to the pod template would
+// restart the pods of every WebApp on an upgrade.
 func TestUpgradeKeepsThePodTemplate(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -263,7 +265,8 @@ func TestFightOverAFieldSettles(t *testing.T) {
 		return e2e.Contains(message, `field manager "autoscaler" keeps changing .spec.replicas`)
 	})
 
-	// Other fields, and the other child, are still looked after. How the fight goes on is tested on a fake clock.
+	// The controller still reconciles the other fields and the other child. Tests with a fake clock
+	// cover how the conflict continues.
 	patchService(f, types.MergePatchType, `{"spec":{"selector":{"x":"y"}}}`)
 	poll.Eventually(t, "the Service to be reverted", func() error {
 		s, err := f.Services().Get(t.Context(), "web", metav1.GetOptions{})

@@ -52,7 +52,7 @@ func TestConvergesAndThenWritesNothing(t *testing.T) {
 	f.ExpectWrites()
 	f.Check("the resourceVersion after a restart", e2e.Equal(f.GetApp().ResourceVersion, before.ResourceVersion))
 	f.Check("reads after a restart", e2e.Equal(f.Requests.TakeReads(), 0))
-	f.CreateService("db", 80) // of no WebApp
+	f.CreateService("db", 80) // belongs to no WebApp
 	f.ExpectWrites()
 	for _, o := range f.Controllers.Apps.Queue.Recent() {
 		f.Check("the reconciled name", e2e.Equal(o.Key.Name, "web"))
@@ -231,7 +231,8 @@ func TestDrainEndsWhenThePodsAreGone(t *testing.T) {
 	f.WaitUntilAppIsGone()
 	f.WaitForDeployment("no replicas", e2e.HasReplicas(0))
 
-	// No garbage collector runs here, so the next WebApp of that name finds the children of this one.
+	// No garbage collector runs here, so a new WebApp with the same name finds the children of the
+	// deleted WebApp.
 	f.CreateApp()
 	f.Check("the message", e2e.Contains(f.WaitForCondition("Ready", "False ReconcileError"), "belongs to an earlier WebApp"))
 	f.Must(f.Deployments().Delete(t.Context(), "web", metav1.DeleteOptions{}))
@@ -268,7 +269,8 @@ func TestOrphansAreNotDrained(t *testing.T) {
 	f.WaitForDeployment("untouched", e2e.HasReplicas(2))
 }
 
-// A WebApp does not adopt a child that it has lost, since it may be about to be deleted. The next one of that name does.
+// A WebApp does not adopt its own former child, because the WebApp may be about to be deleted. A
+// new WebApp with the same name adopts the child.
 func TestOrphansAreAdopted(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
@@ -392,7 +394,7 @@ func TestUndecodableWebApp(t *testing.T) {
 		return message
 	}
 
-	// One that has never been decoded.
+	// First case: a WebApp that was never decoded successfully.
 	f.CreateApp()
 	f.Corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
 	f.StartControllers()
@@ -410,7 +412,8 @@ func TestUndecodableWebApp(t *testing.T) {
 	f.RollOut()
 	f.WaitForCondition("Ready", "True Available")
 
-	// One that turns bad: with a new image, which is not rolled out.
+	// Second case: a WebApp that becomes undecodable. It also gets a new image, which must not be
+	// rolled out.
 	f.Settle()
 	f.StopControllers()
 	f.PatchApp(`{"image": "web:2"}`)
