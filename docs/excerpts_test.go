@@ -25,7 +25,8 @@ func TestExcerptsMatchTheExamples(t *testing.T) {
 	}
 }
 
-// The lines that the guide for adopters adds, or shows as context, must be quoted from operators that are tested.
+// The lines that the diffs in migrate.md add or show as context must be quoted from the tested
+// operators in hack/e2e/migrate.
 func TestDiffsMatchTheMigratedOperators(t *testing.T) {
 	source := read(t, "../hack/e2e/migrate/operators_test.go")
 	diffs := regexp.MustCompile("(?s)```diff(\n.*?)```").FindAllStringSubmatch(read(t, "migrate.md"), -1)

@@ -6,7 +6,9 @@ import (
 	"testing"
 )
 
-// The template cannot use hack/tools, which "go get" omits. With other versions it would generate other code.
+// The template for new controllers cannot use hack/tools, because "go get" omits that directory.
+// The template therefore pins the generators itself. It must pin the same versions, or it would
+// generate different code.
 func TestTemplatePinsTheSameGenerators(t *testing.T) {
 	pins := regexp.MustCompile(`go install (\S+)/cmd/\S+@(\S+)`).FindAllStringSubmatch(read(t, "examples/update-codegen.sh"), -1)
 	if len(pins) != 2 {
