@@ -1,4 +1,4 @@
-# For image, deploy and release: see docs/install.md.
+# These variables configure the targets image, deploy and release. See docs/install.md.
 IMAGE ?=
 VERSION ?=
 PLATFORMS ?= linux/amd64 linux/arm64
@@ -35,7 +35,7 @@ test-race: ## the same with the race detector, which compiles everything again a
 sweep: ## sweep both controllers, without the race detector; SCENARIOS=app- selects scenarios
 	WHAT=hack/e2e/sweep hack/goenv.sh hack/test.sh -tags long -timeout 90m -run '^TestSweep$$/$(or $(SCENARIOS),.)' $(ARGS)
 
-# The limits and figures of the long tests are those of one version of Kubernetes.
+# The limits and figures in the long tests were measured on the pinned version of Kubernetes.
 test-long test-nightly: override export STEADWATCH_K8S = pinned
 
 .PHONY: test-long
@@ -95,7 +95,7 @@ deploy: bin/release ## push the image to IMAGE and apply the manifests to kubect
 release: bin/release ## write the artifacts of VERSION to bin/VERSION
 	@IMAGE="$(IMAGE)" VERSION="$(VERSION)" PLATFORMS="$(PLATFORMS)" hack/release.sh
 
-# Always built, because only Go knows whether it is up to date.
+# This target is phony, because only the go command knows whether the binary is up to date.
 .PHONY: bin/release
 bin/release:
 	@go build -C hack -o ../bin/ ./release

@@ -1,6 +1,7 @@
-# The scripts in this directory source this file. It installs the programs without which tests skip,
-# and needs Debian, Go, a C compiler, make, git and micromamba. With CI=true, a skipped test is a
-# failure, unless the test needs a newer Kubernetes than conda-forge has.
+# The scripts in this directory source this file. It installs the optional programs that some tests
+# need, so that these tests are not skipped. It requires Debian, Go, a C compiler, make, git and
+# micromamba. With CI=true, a skipped test is a failure, unless the test needs a newer Kubernetes
+# than conda-forge provides.
 export CI=true DEBIAN_FRONTEND=noninteractive
 
 conda=${XDG_CACHE_HOME:-$HOME/.cache}/steadwatch/conda

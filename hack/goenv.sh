@@ -4,8 +4,9 @@
 #
 #   hack/goenv.sh go test -short ./pkg/...
 #
-# Go's build cache is keyed by these settings. The control plane, the demo, the tests and the linters all use them, so
-# that client-go is compiled once. Releases and benchmarks do not. The control plane has its copy in release.go.
+# Go's build cache is keyed by these settings. The control plane, the demo, the tests and the
+# linters all use them, so that client-go is compiled only once. Releases and benchmarks do not use
+# them. Keep the flags in sync with pkg/controller/controllertest/controlplane/release.go.
 export CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=2GiB
 GOFLAGS="$(go env GOFLAGS) '-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false"
 export GOFLAGS

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Copies the controllers of docs/examples into a new folder, under your names:
+# Creates a new controller project. It copies docs/examples into a new directory, and replaces the
+# example's Go module and API group with the given names:
 #
 #   hack/new-controller.sh ../shop github.com/acme/shop shop.acme.io
 #
-# The folder's name becomes that of the controller, its namespace, its roles and its Leases.
+# The controller, its namespace, its roles and its Leases are named after the directory.
 set -euo pipefail
 fail() { echo "$1" >&2; exit 1; }
 
@@ -24,14 +25,15 @@ go_name=$(echo "${package:0:1}" | tr a-z A-Z)${package:1}
 steadwatch=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cp -R "$steadwatch/docs/examples" "$folder"
 cd "$folder"
-for program in */main.go; do # the other examples
+for program in */main.go; do # remove the examples that are not part of the template
   rm -r "$(dirname "$program")"
 done
-rm -r internal                # their tests
+rm -r internal                # test helpers of the removed examples
 rm -r generated manifests/crd # update-codegen.sh writes these again, under the new names
 [ "$package" = example ] || mv apis/example "apis/$package"
 
-# Old names first become placeholders such as @NAME@, and those then the new names, because a new name can contain an old one.
+# A new name can contain an old name. The old names are therefore replaced with placeholders such
+# as @NAME@ first, and the placeholders are then replaced with the new names.
 for file in $(find . -type f); do
   sed -i.old \
     -e 's|registry\.example\.com|@REGISTRY@|g' \

@@ -10,7 +10,7 @@ fi
 out=bin/$VERSION
 rm -rf "$out"
 
-# archive is tar without anything that differs between machines or runs.
+# archive runs tar with options that make the archive identical on every machine and in every run.
 archive() { tar --create --format=gnu --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$@"; }
 
 image=$(bin/release -image="$IMAGE" -version="$VERSION" -platforms="$PLATFORMS" release "$out")

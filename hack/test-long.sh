@@ -4,7 +4,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
-# Each line has the directory and the name of a long test.
+# Each line of $tests holds the directory and the name of a long test.
 tests=$(git grep --untracked -l '^//go:build long' -- '*_test.go' | xargs grep -HE "^func (${LONG_TESTS:-Test[A-Za-z0-9_]*})\(" |
   sed 's|/[^/]*:func \([A-Za-z0-9_]*\).*| \1|' | grep -v ' TestMain$')
 if [ -z "$tests" ]; then

@@ -7,7 +7,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 version=v0.38.0
 toolchain=go1.27.3
 
-# The control plane is cached outside the tree, and is built as for the other tests.
+# Build the control plane first, with the usual Go version. It is cached outside the working tree.
 hack/goenv.sh go run ./cmd/controlplane build-for-tests
 
 copy=$(mktemp -d)
@@ -18,6 +18,7 @@ export GOTOOLCHAIN=$toolchain
 go get "k8s.io/api@$version" "k8s.io/apimachinery@$version" "k8s.io/client-go@$version"
 go mod tidy
 
-# The library is all of these but the two controllers. They import pkg/generated, which compiles with only one version of client-go.
+# Leave out the two controllers. They import pkg/generated, which compiles with only one version of
+# client-go.
 mapfile -t packages < <(go list ./pkg/informer/... ./pkg/controller/... ./pkg/canary/... | grep -vE '/(webapp|applicationroute)$')
 hack/goenv.sh go test -count=1 -vet=off -timeout 30m -p 4 -parallel 8 "${packages[@]}" "$@"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the tests of all modules, after getting the programs that they need. At the end, it prints
-# what the skipped tests need. Arguments are flags for go test:
+# why tests were skipped. Arguments are flags for go test:
 #
 #   make test WHAT=webapp ARGS="-run TestErrorsBackOff"
 #
@@ -56,12 +56,12 @@ if [ -n "$(skip_reasons)" ]; then
   printf '\nSkipped tests, by reason. On Debian, .ci/run installs all that they need.\n'
   skip_reasons | sort | uniq -c | sort -rn
 fi
-# With STEADWATCH_K8S=pinned, a test that needs a newer Kubernetes fails by itself.
+# With STEADWATCH_K8S=pinned, a test that needs a newer Kubernetes fails instead of being skipped.
 if [ "${CI-}" = true ] && skip_reasons | grep -v '^needs Kubernetes ' >/dev/null; then
   echo "With CI=true, a test may skip only because it needs a newer Kubernetes."
   exit 1
 fi
-# A -run flag that names a test which has been renamed must not look like a success.
+# Fail if no test ran, for example because -run names a test that was renamed.
 if [ $status -eq 0 ] && ! grep -q '"Action":"run"' "$results"; then
   echo "No test has run: check WHAT and -run."
   exit 1
