@@ -12,11 +12,11 @@ help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "%-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## compile the controller, the kubectl plugin and the other programs of cmd/ into bin/
+build: ## compile the controller, the kubectl plugin and the other programs in cmd/ into bin/
 	go build -o bin/ ./cmd/...
 
 .PHONY: demo
-demo: ## a rollout and four faults, beside client-go, on a local control plane; Ctrl-C or ARGS=-once cleans up
+demo: ## compare Steadwatch with client-go under four faults, on a local control plane; runs until Ctrl-C, unless ARGS=-once
 	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ github.com/steadwatch/steadwatch/cmd/controller ./demo && bin/demo $(ARGS)
 
 .PHONY: lab
@@ -24,55 +24,55 @@ lab: ## follow one change through the informer pipeline, on a local control plan
 	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ example.com/platform/byhand ./lab && bin/lab
 
 .PHONY: test
-test: ## the tests, on a real API server; WHAT=webapp selects packages by directory, and ARGS are flags for go test
+test: ## run the tests on a real API server; WHAT=webapp selects packages by directory, and ARGS are flags for go test
 	hack/goenv.sh hack/test.sh $(ARGS)
 
 .PHONY: test-race
-test-race: ## the same with the race detector, which compiles everything again and needs a C compiler
+test-race: ## run the tests with the race detector; this recompiles everything and needs a C compiler
 	hack/test.sh -race $(ARGS)
 
 .PHONY: sweep
-sweep: ## sweep both controllers, without the race detector; SCENARIOS=app- selects scenarios
+sweep: ## run the fault sweep (docs/sweep.md) on both controllers, without the race detector; SCENARIOS=app- selects scenarios
 	WHAT=hack/e2e/sweep hack/goenv.sh hack/test.sh -tags long -timeout 90m -run '^TestSweep$$/$(or $(SCENARIOS),.)' $(ARGS)
 
 # The limits and figures in the long tests were measured on the pinned version of Kubernetes.
 test-long test-nightly: override export STEADWATCH_K8S = pinned
 
 .PHONY: test-long
-test-long: ## the tests that take minutes: sweeps, faults, failovers, a soak, shards, Helm, a gateway, the image, a reproducible release
+test-long: ## run the tests that take minutes: sweeps, faults, failovers, soak, shards, Helm, gateway, image and release
 	@$(CONTROLPLANE) build etcd kube-apiserver kube-controller-manager kube-scheduler kwok kubectl >/dev/null
 	hack/test-long.sh $(ARGS)
 
 .PHONY: test-nightly
-test-nightly: ## the image, and all of "make test" with the race detector on the pinned version of Kubernetes
+test-nightly: ## test the image, and run "make test-race", on the pinned version of Kubernetes
 	$(MAKE) test-long LONG_TESTS=TestImage
 	$(MAKE) test-race
 
 .PHONY: test-next-client-go
-test-next-client-go: ## the library's tests with client-go 0.38, in a temporary copy; downloads Go 1.27
+test-next-client-go: ## run the library's tests with client-go 0.38, in a temporary copy; downloads Go 1.27
 	hack/test-next-client-go.sh $(ARGS)
 
 .PHONY: compare
-compare: build ## benchmarks beside client-go and controller-runtime; ARGS=-h lists the flags
+compare: build ## benchmark Steadwatch against client-go and controller-runtime; ARGS=-h lists the flags
 	go build -C hack -o ../bin/ ./compare/...
 	bin/compare $(ARGS)
 
 .PHONY: fuzz
-fuzz: ## fuzz the informer's list and watch decoders, each for FUZZTIME (7m)
+fuzz: ## fuzz the informer's list and watch decoders, each for FUZZTIME (default 7m)
 	for target in FuzzList FuzzWatch FuzzProtobuf; do \
 		go test ./pkg/informer -run '^$$' -fuzz $$target -fuzztime $(or $(FUZZTIME),7m) || exit; \
 	done
 
 .PHONY: verify
-verify: ## golangci-lint, vet for macOS, logging, imports, go.mod, generated files, manifests; CHECKS selects some
+verify: ## run the static checks; CHECKS selects from: lint macos logs imports tidy versions codegen manifests
 	hack/goenv.sh hack/verify.sh $(CHECKS)
 
 .PHONY: generate
-generate: ## deepcopy, clientset, apply configurations, CRDs
+generate: ## regenerate the deepcopy functions, clientset, listers, apply configurations and CRDs
 	hack/goenv.sh hack/update-codegen.sh
 
 .PHONY: simulate
-simulate: ## run a workload on the queue and on client-go's, on a fake clock; ARGS=-h lists the flags
+simulate: ## compare Steadwatch's queue with client-go's on a simulated workload; ARGS=-h lists the flags
 	@hack/goenv.sh go build -C hack -ldflags=-w -o ../bin/ ./simulate && bin/simulate $(ARGS)
 
 .PHONY: up
@@ -80,7 +80,7 @@ up: ## start a control plane in .run/ and leave it running
 	@$(CONTROLPLANE) up
 
 .PHONY: down
-down: ## stop that control plane and remove .run/
+down: ## stop the control plane that "make up" started, and remove .run/
 	@$(CONTROLPLANE) down
 
 .PHONY: image

@@ -8,15 +8,15 @@
 set -euo pipefail
 fail() { echo "$1" >&2; exit 1; }
 
-[ $# -eq 3 ] || fail "usage: $0 FOLDER GO_MODULE API_GROUP"
+[ $# -eq 3 ] || fail "usage: $0 DIRECTORY GO_MODULE API_GROUP"
 folder=$1 module=$2 group=$3
 name=$(basename "$folder")
 export LC_ALL=C # for [a-z]
 label='[a-z]([-a-z0-9]*[a-z0-9])?'
-[[ $name =~ ^$label$ ]] || fail "FOLDER: got the name \"$name\", want lowercase letters, digits and hyphens"
+[[ $name =~ ^$label$ ]] || fail "DIRECTORY: got the name \"$name\", want lowercase letters, digits and hyphens"
 [[ $module =~ ^[A-Za-z0-9][-A-Za-z0-9._~/]*$ ]] || fail "GO_MODULE: got \"$module\", want a path such as github.com/acme/shop"
 [[ $group =~ ^$label(\.[-a-z0-9]+)+$ ]] || fail "API_GROUP: got \"$group\", want a domain such as shop.acme.io"
-[ ! -e "$folder" ] || fail "FOLDER: $folder exists: choose a new one"
+[ ! -e "$folder" ] || fail "DIRECTORY: $folder already exists: choose a path that does not exist yet"
 
 # For shop.acme.io, the types are in apis/shop/v1 and the clientset has the method ShopV1.
 package=$(echo "${group%%.*}" | tr -d -)

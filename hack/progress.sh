@@ -9,7 +9,7 @@ echo "$what" >&2
 # The loop also ends if this script is killed. The output of sleep is redirected, because sleep
 # would otherwise keep the caller's pipe open until it returns.
 while sleep 15 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do
-  echo "still $what, for $SECONDS s"
+  echo "still $what ($SECONDS s so far)"
 done >&2 &
 trap 'kill $!; wait $! 2>/dev/null' EXIT
 "$@"

@@ -23,7 +23,7 @@ packages=$(
   }'
 ) || exit
 if [ -z "$packages" ]; then
-  echo "WHAT=${WHAT-}: no package matches: name a part of a directory, such as webapp or pkg/informer" >&2
+  echo "WHAT=${WHAT-}: no package matches: use part of a package's directory name, such as webapp or pkg/informer" >&2
   exit 1
 fi
 
@@ -53,17 +53,17 @@ skip_reasons() {
 }
 
 if [ -n "$(skip_reasons)" ]; then
-  printf '\nSkipped tests, by reason. On Debian, .ci/run installs all that they need.\n'
+  printf '\nSkipped tests, by reason. On Debian, .ci/run installs the programs that they need.\n'
   skip_reasons | sort | uniq -c | sort -rn
 fi
 # With STEADWATCH_K8S=pinned, a test that needs a newer Kubernetes fails instead of being skipped.
 if [ "${CI-}" = true ] && skip_reasons | grep -v '^needs Kubernetes ' >/dev/null; then
-  echo "With CI=true, a test may skip only because it needs a newer Kubernetes."
+  echo "With CI=true, a skipped test is a failure, unless the test needs a newer Kubernetes."
   exit 1
 fi
 # Fail if no test ran, for example because -run names a test that was renamed.
 if [ $status -eq 0 ] && ! grep -q '"Action":"run"' "$results"; then
-  echo "No test has run: check WHAT and -run."
+  echo "No tests ran: check WHAT and -run."
   exit 1
 fi
 exit $status

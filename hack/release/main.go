@@ -87,7 +87,7 @@ func (b *builder) deploy(overlays []string) error {
 	}
 	manifests := strings.Join(documents, "---\n")
 	if !strings.Contains(manifests, placeholder+"\n") {
-		return fmt.Errorf("OVERLAYS=%s: no container has the image %s to replace", overlays, placeholder)
+		return fmt.Errorf("OVERLAYS=%s: no container uses the image %s, which is replaced with IMAGE", overlays, placeholder)
 	}
 	reference, err := b.pushImage()
 	if err != nil {
