@@ -66,13 +66,13 @@ func (d *demo) play(ctx context.Context) error {
 			return err
 		}
 	}
-	d.step("Fault 3: an outage fails every reconcile of one object. Time is simulated: this adds up the delays of the two rate limiters.")
+	d.step("Fault 3: an outage fails every reconcile of one object. Time is simulated: the demo adds up each rate limiter's delays.")
 	compareOutages(d.narrator)
 	return d.loop(ctx)
 }
 
 func (d *demo) rollOut(ctx context.Context) error {
-	d.step("Applying the WebApp payments before the ConfigMap that it refers to.")
+	d.step(`Creating the WebApp "payments". The ConfigMap that it refers to does not exist yet.`)
 	if err := d.control.Apply(ctx, []byte("apiVersion: v1\nkind: Namespace\nmetadata: {name: prod}")); err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (d *demo) rollOut(ctx context.Context) error {
 		return err
 	}
 
-	d.step("Creating the ConfigMap. An index maps it to the WebApp, which is enqueued.")
+	d.step("Creating the ConfigMap. The controller finds the WebApp that refers to it in an index, and enqueues that WebApp.")
 	if err := d.control.ApplyFile(ctx, "manifests/samples/configmap.yaml"); err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (d *demo) rollOut(ctx context.Context) error {
 }
 
 func (d *demo) startStockInformer(ctx context.Context) error {
-	d.step("Any controller can do that. Starting a stock client-go informer beside it, to compare them under faults.")
+	d.step("So far, any controller would do the same. Starting a plain client-go informer, to compare it with Steadwatch under faults.")
 	if err := d.stock.SetWatchErrorHandler(func(_ *cache.Reflector, err error) { d.stockErr.Store(err.Error()) }); err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (d *demo) startStockInformer(ctx context.Context) error {
 }
 
 func (d *demo) storeUndecodable(ctx context.Context) error {
-	d.step(`Fault 1: storing a WebApp with drainTimeout: "30" in etcd, as if from before the schema required a unit.`)
+	d.step(`Fault 1: storing a WebApp with drainTimeout: "30" in etcd, as if it was created before the schema required a unit.`)
 	if _, err := d.control.EtcdPut(ctx, "/registry/platform.tejo.dev/webapps/prod/legacy", []byte(legacyWebApp)); err != nil {
 		return err
 	}
@@ -131,12 +131,12 @@ func (d *demo) storeUndecodable(ctx context.Context) error {
 }
 
 func (d *demo) applyFix(ctx context.Context) error {
-	d.step("client-go has stopped for all WebApps, and does not say which one is at fault. Steadwatch does:")
+	d.step("client-go no longer sees changes to any WebApp, and its error does not name the broken object. Steadwatch reports it:")
 	if err := d.waitForReason(ctx, "legacy", "Undecodable"); err != nil {
 		return err
 	}
 
-	d.step(`Applying that patch with the value "30s". client-go catches up after its backoff.`)
+	d.step(`Applying the suggested patch with the value "30s". client-go catches up after its backoff.`)
 	ready, err := d.readyCondition(ctx, "legacy")
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func (d *demo) applyFix(ctx context.Context) error {
 }
 
 func (d *demo) freezeWatches(ctx context.Context) error {
-	d.step("Fault 2: a proxy freezes the WebApp watches of both. The connections stay open, and there is no error.")
+	d.step("Fault 2: a proxy freezes the WebApp watches of Steadwatch and client-go. The connections stay open, and there is no error.")
 	d.proxy.Add(faultproxy.Rule{URL: "/webapps", OpenWatchesOnly: true, Freeze: true})
 	frozen := time.Now()
 	if err := d.scale(ctx, 5); err != nil {
@@ -169,7 +169,7 @@ func (d *demo) freezeWatches(ctx context.Context) error {
 			return fmt.Sprintf("%s   Steadwatch has recovered after %.0f s", got, time.Since(frozen).Seconds()), true
 		}
 		left := max(idleTimeout-time.Since(frozen).Truncate(10*time.Second), 0)
-		return fmt.Sprintf("%s   idle timeout in %.0f s", got, left.Seconds()), false
+		return fmt.Sprintf("%s   Steadwatch reopens its watch in %.0f s", got, left.Seconds()), false
 	})
 }
 

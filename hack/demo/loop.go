@@ -73,7 +73,7 @@ func (s *stamper) runOnClientGo(ctx context.Context) {
 }
 
 func (d *demo) loop(ctx context.Context) error {
-	d.step("Fault 4: a reconcile writes the time into the ConfigMap that it watches. The same function runs on both queues.")
+	d.step("Fault 4: a reconcile writes the time into the ConfigMap that it watches. It runs on Steadwatch's queue and on client-go's.")
 	unlimited, limited := d.control.Config(), d.control.Config()
 	unlimited.QPS = -1 // no client-side rate limit, as with a manager
 	unlimited.Wrap(controller.RecordWrites)
@@ -104,8 +104,8 @@ func (d *demo) loop(ctx context.Context) error {
 		}
 		fmt.Fprintf(d, "Steadwatch: %d writes   client-go: %d writes\n", ours.writes.Load(), stock.writes.Load())
 	}
-	fmt.Fprintln(d, "client-go goes on at its limit of 5 requests a second, and reports nothing.")
-	fmt.Fprintln(d, "Steadwatch slows the key down to about one reconcile a second, counts it as failing, and says:")
+	fmt.Fprintln(d, "client-go keeps looping at its rate limit of 5 requests per second, and reports nothing.")
+	fmt.Fprintln(d, "Steadwatch slows the loop to about one reconcile per second, counts the object as failing, and reports:")
 	return d.until(ctx, func() (string, bool) {
 		for _, e := range queue.Entries() {
 			if e.Last.Loop != nil {

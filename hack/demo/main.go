@@ -46,12 +46,12 @@ func main() {
 // kubeconfig.
 const invitation = `Done. Everything keeps running until Ctrl-C. The live page is at http://localhost:8082.
 
-  Now break something yourself, in another terminal in this folder:
+  Now break something yourself. Open another terminal in this directory, and run:
 
       export KUBECONFIG=%s
       kubectl -n prod delete configmap payments-config
 
-  What is wrong?
+  Ask the controller what is wrong:
 
       curl 'localhost:8082/debug/explain?kind=webapp&key=prod/payments'
 
