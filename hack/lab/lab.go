@@ -59,7 +59,8 @@ func (l *lab) run(ctx context.Context) error {
 		}
 		fmt.Fprintln(l.out, "PASSED")
 	}
-	fmt.Fprintln(l.out, "\nRead from part 1 on, beside docs/pipeline.md. Its exercises then break docs/examples/byhand/main.go.")
+	fmt.Fprintln(l.out, "\nAll parts passed. docs/pipeline.md explains this output, starting with part 1.")
+	fmt.Fprintln(l.out, "In the exercises on that page, you break docs/examples/byhand/main.go and run the lab again.")
 	return nil
 }
 

@@ -61,7 +61,7 @@ func (l *lab) slowList(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l.say("web has the 1 Pod that it wants. Starting byhand, and holding back its list of Pods.")
+	l.say("web already has its 1 Pod. Starting byhand, and holding back the response to its list of Pods.")
 	release := l.holdLists("pods")
 	if err := l.start(); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (l *lab) slowList(ctx context.Context) error {
 		return err
 	}
 	if after.ResourceVersion != before.ResourceVersion {
-		return errors.New("byhand has written to web, although its status was right")
+		return errors.New("byhand wrote to web, although web's status was already correct")
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (l *lab) missedDeletion(ctx context.Context) error {
 	if err := l.await(ctx, listsPods); err != nil {
 		return err
 	}
-	l.say("Deleting web's only Pod before that list is answered.")
+	l.say("Deleting web's only Pod while byhand is still waiting for the new list.")
 	if err := l.pods().Delete(ctx, firstPod, metav1.DeleteOptions{}); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (l *lab) laggingWatch(ctx context.Context) error {
 	if err := l.startQuietly(ctx); err != nil {
 		return err
 	}
-	l.say("Holding back the events of Pods, and scaling web from 1 to 2.")
+	l.say("Holding back the watch events for Pods, and scaling web from 1 to 2.")
 	release := l.proxy.Add(faultproxy.Rule{URL: "/pods", Match: faultproxy.IsWatch, Freeze: true})
 	if err := l.scale(ctx, 2); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (l *lab) lastingFailure(ctx context.Context) error {
 		}
 		return errors.New("byhand is in a hot loop: each attempt writes to web, and that event ends the backoff")
 	}
-	l.say("Each retry has waited twice as long as the one before. Letting the next one through.")
+	l.say("Each retry waited twice as long as the previous retry. Letting the next attempt succeed.")
 	lift()
 	return l.expectReplicas(ctx, 2)
 }
