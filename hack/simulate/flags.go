@@ -13,26 +13,27 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 )
 
-const usage = `Runs a workload on Steadwatch's queue and on client-go's, on a fake clock.
+const usage = `Runs a workload on Steadwatch's queue and on client-go's queue, using a fake clock, and compares the results.
 
   make simulate ARGS="--keys count=1000,takes=5ms --keys count=10,takes=30s,failing,namespace=b --workers 8"
 
-All keys are enqueued at the start, in random order. Each --keys adds a group of them, with these fields:
+All keys are enqueued at the start, in random order. Each --keys flag adds a group of keys, with these fields:
 
   count=N            how many keys (required)
   takes=5ms          how long a reconcile takes
-  namespace=default  their namespace
-  namespaces=1       spread them over this many namespaces
-  priority=low       with which they are enqueued: low as after a restart, normal as after a change to a
-                     dependency, or high as new objects
-  every=DURATION     a successful reconcile returns this as RequeueAfter
+  namespace=default  the namespace of the keys
+  namespaces=1       spread the keys over this many namespaces
+  priority=low       the initial priority of the keys: low (as after a restart), normal (as after a change
+                     to a dependency) or high (as for new objects)
+  every=DURATION     the RequeueAfter that each successful reconcile returns
   failing            every reconcile fails
   outage=DURATION    reconciles fail for this long from the start
-  failure-takes=...  how long a failing reconcile takes (default: as long as any other)
-  retry-after=...    the delay that the error asks for, with controller.RetryAfter
+  failure-takes=...  how long a failing reconcile takes (default: the value of takes)
+  retry-after=...    the retry delay that a failing reconcile requests with controller.RetryAfter
 
-Meanwhile users edit objects in the namespaces of the first group. client-go's queue has the same workers and timeout,
-and its default rate limiter. A million reconciles take up to half a minute to simulate.
+While the workload runs, simulated users edit other objects in the namespaces of the first group (see --edit-interval).
+client-go's queue gets the same number of workers and the same timeout, and uses its default rate limiter.
+A million reconciles take up to half a minute to simulate.
 `
 
 // These limits keep a mistyped value from using up the memory.
@@ -65,9 +66,9 @@ func parseFlags(args []string, out io.Writer) (*config, error) {
 	})
 	flags.DurationVar(&c.duration, "duration", 30*time.Minute, "how much time to simulate")
 	flags.DurationVar(&c.editInterval, "edit-interval", 10*time.Second,
-		"there is one edit at a random time in each such interval (0: none)")
+		"simulate one edit by a user per interval, at a random time within the interval; 0 disables edits")
 	flags.DurationVar(&c.editTakes, "edit-takes", 5*time.Millisecond, "how long the reconcile of an edit takes")
-	flags.Uint64Var(&c.seed, "seed", 1, "for the order of the keys and the times of the edits; the jitter of retries varies all the same")
+	flags.Uint64Var(&c.seed, "seed", 1, "random seed for the order of the keys and the times of the edits; retry jitter is not seeded")
 	flags.StringVar(&c.plotFile, "plot", "", "also draw the results into this .png or .svg `file`")
 
 	c.settings = addSettingFlags(flags)
@@ -82,7 +83,7 @@ func parseFlags(args []string, out io.Writer) (*config, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w; -h lists the flags", err)
 	case flags.NArg() > 0:
-		return nil, fmt.Errorf("%q is not a flag: separate the fields of --keys by commas, without spaces", flags.Arg(0))
+		return nil, fmt.Errorf("%q is not a flag: separate the fields of --keys with commas, without spaces", flags.Arg(0))
 	}
 
 	for _, value := range keys {
@@ -103,7 +104,7 @@ func addSettingFlags(flags *flag.FlagSet) *manager.Options {
 		"workers", "reconcile-timeout", "retry-base-delay", "retry-max-delay", "queue-share-high", "queue-share-normal", "queue-share-low",
 	} {
 		f := managerFlags.Lookup(name)
-		flags.Var(f.Value, name, f.Usage+"; also a flag of the manager")
+		flags.Var(f.Value, name, f.Usage+" (same as the manager's flag)")
 	}
 	return settings
 }
@@ -127,7 +128,7 @@ func (c *config) validate() error {
 	}
 	for _, g := range c.groups {
 		if g.outage >= c.duration {
-			return fmt.Errorf("--keys %s: the outage does not end within --duration=%s: raise that", g.flag, c.duration)
+			return fmt.Errorf("--keys %s: the outage does not end within --duration=%s: increase --duration", g.flag, c.duration)
 		}
 	}
 	if c.plotFile != "" {

@@ -37,9 +37,9 @@ func parseGroup(value string) (group, error) {
 	case g.outage > 0 && g.outage < time.Second:
 		return g, errors.New("want an outage of at least 1s")
 	case g.failing && g.outage > 0:
-		return g, errors.New("want either failing, which never ends, or outage")
+		return g, errors.New("failing and outage cannot be combined: use failing for a permanent failure, or outage for a temporary one")
 	case g.failing && g.every > 0:
-		return g, errors.New("every applies only after a success: remove it, or replace failing by outage")
+		return g, errors.New(`"every" applies only after a successful reconcile: remove "every", or replace "failing" with "outage"`)
 	case !fails && (g.failureTakes > 0 || g.retryAfter > 0):
 		return g, errors.New("failure-takes and retry-after apply only to failures: add failing or outage")
 	}
@@ -66,7 +66,7 @@ func (g *group) set(field string) (err error) {
 		g.every, err = parseDuration(value)
 	case "failing":
 		if hasValue {
-			return errors.New("want failing without a value")
+			return errors.New(`"failing" takes no value`)
 		}
 		g.failing = true
 	case "outage":
