@@ -130,9 +130,9 @@ func listenerSetProblem(set *gatewayv1.ListenerSet, gateway *gatewayv1.Gateway, 
 // reportedListenerSetProblem returns the first problem that the gateway reports in the status of
 // set, or the zero State if there is none.
 //
-// It checks each listener before the conditions of the set itself, because a ListenerSet is
-// Accepted as soon as one listener is accepted. Another listener can still have a hostname conflict
-// or a missing certificate.
+// The conditions of the individual listeners are checked first, because a ListenerSet is Accepted
+// as soon as one listener is accepted. Another listener can still have a hostname conflict or a
+// missing certificate.
 func reportedListenerSetProblem(set *gatewayv1.ListenerSet) status.State {
 	for _, l := range set.Status.Listeners {
 		if problem := reportedProblem("listener "+string(l.Name), l.Conditions, set.Generation); problem != (status.State{}) {

@@ -15,8 +15,9 @@ import (
 // missingFields returns the sorted paths of the fields that desired sets but that this Set does not
 // own. owned contains the fields of current that the Set owns.
 //
-// A field manager loses ownership of a field when another writer changes or removes the field.
-// missingFields can therefore detect such changes without a schema and without comparing values.
+// When another writer changes or removes a field, the API server takes the ownership of that field
+// away from the Set. A field that is desired but not owned has therefore drifted, and no schema or
+// comparison of values is needed to find it.
 func (s *Set[T]) missingFields(owned *fieldpath.Set, desired *unstructured.Unstructured, current T) []fieldpath.Path {
 	var live any // only needed for the check of schemaless maps in missingAt
 	if mayBeFreeForm(desired.GroupVersionKind().Group) {
@@ -88,9 +89,9 @@ func hasNothingToOwn(desired any, path fieldpath.Path, leaves *fieldpath.Set) bo
 	}
 }
 
-// missingBelow returns the fields inside the map or list desired that are not in owned. live is the
-// current value of the map or list, or nil if it is unknown. The paths in owned and in the result
-// are relative to the map or list.
+// missingBelow walks the desired value, which is a map or a list, and returns its fields that the
+// set "owned" does not contain. live is the current value of the map or list, or nil if it is
+// unknown. All paths are relative to the map or list.
 func missingBelow(owned *fieldpath.Set, desired, live any) (missing []configuredField) {
 	switch desired := desired.(type) {
 	case map[string]any:

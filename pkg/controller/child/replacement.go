@@ -117,10 +117,11 @@ func (n mergeNode) replacingFields() (paths []fieldpath.Path) {
 	return paths
 }
 
-// allowsFieldRemoval reports whether Apply is allowed to remove other writers' fields from the
-// struct n to make the child valid. It returns false for the root of the child, for top-level
-// structs such as spec, and for everything in metadata. The fields in those structs are unrelated
-// to each other, so one field cannot be a replacement for another.
+// allowsFieldRemoval reports whether Apply is allowed to remove fields that other writers set in
+// this struct. Apply does that when such a field cannot be combined with a desired field, for
+// example two different handlers in one probe. Removal is not allowed at the root of the child,
+// directly in a top-level struct such as spec, or anywhere in metadata. The fields in those places
+// are independent of each other.
 func (n mergeNode) allowsFieldRemoval() bool {
 	return len(n.path) > 1 && *n.path[0].FieldName != "metadata"
 }

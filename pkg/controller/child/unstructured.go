@@ -89,9 +89,9 @@ func moveStringData(content map[string]any) {
 // dropUnset recursively removes null fields from value, because applying a null field would take
 // the field away from other writers.
 //
-// It also removes the protocol of a port if the protocol is "". The protocol is part of the port's
-// list key and has a default. An empty protocol would not match the stored port, so the next apply
-// would add the port again.
+// dropUnset also removes an empty protocol from a port. Server-side apply identifies a port by its
+// number and protocol, and the API server stores an empty protocol as "TCP". The next apply would
+// not recognize the stored port, and would add the port a second time.
 func dropUnset(value any) {
 	switch value := value.(type) {
 	case map[string]any:

@@ -87,9 +87,10 @@ func (x indexer) GetIndexers() cache.Indexers {
 	return x.group.informers[0].GetIndexer().GetIndexers()
 }
 
-// AddIndexers adds the indexes to the informer of every namespace, and returns the first error. It
-// does not stop at an error. So if two callers add the same index concurrently, the index exists in
-// all namespaces when either call returns.
+// AddIndexers adds the indexes to the informer of every namespace. If an informer returns an error,
+// AddIndexers continues with the remaining informers and returns the first error at the end. This
+// matters when two callers add the same index concurrently. A caller that gets a conflict error can
+// still rely on the index existing in all namespaces.
 func (x indexer) AddIndexers(indexers cache.Indexers) error {
 	err := x.group.validationErr
 	for _, i := range x.group.informers {

@@ -115,9 +115,9 @@ func listFaults(steps []Step, common commonRequests) (faults []fault) {
 	return faults
 }
 
-// faultsOfWrite returns the entries of writeFaults that apply to the write w, with their names and
-// targets filled in. isWatched is true if the controller watches the written resource. isInLastStep
-// is true if w occurs in the last step of the scenario.
+// faultsOfWrite returns the faults that can be injected at the given write. Each fault is a copy of
+// an entry in writeFaults, adapted to that write. isWatched says whether the controller watches the
+// written resource. isInLastStep says whether the write occurs in the last step of the scenario.
 func faultsOfWrite(w writeID, isWatched, isInLastStep bool) (faults []fault) {
 	for _, f := range writeFaults {
 		// In the last step, such a fault would only duplicate another fault.

@@ -79,9 +79,9 @@ func (j *injector) catchUp(when string) bool {
 	return true
 }
 
-// beforeRequest must be called before each read and write of the controller. If the fault lasts
-// only until the next request, beforeRequest resumes the paused watches and briefly delays the
-// request.
+// beforeRequest must be called before the controller's reads and writes are forwarded. Some faults
+// pause the controller's watches until its next request. For such a fault, beforeRequest resumes
+// the watches, and briefly delays the request so that the events arrive first.
 func (j *injector) beforeRequest(i *instance) {
 	if j.fault.end == nextRequest && j.catchUp(" during its next request") {
 		// Give the events time to reach the cache. The error can be ignored, because the request

@@ -87,8 +87,9 @@ type Detector struct {
 // Suspicion returns the cause of the hot loop, or nil if the key is not suspected of a loop. Only
 // End changes whether the key is suspected.
 //
-// If the key is suspected after End, the caller must schedule a requeue. The Detector can hold back
-// the key's events, so the key might otherwise never be reconciled again.
+// If Suspicion returns a cause after a call to End, the caller must schedule a requeue. Some events
+// do not enqueue a key that is suspected of a hot loop, so the key might otherwise never be
+// reconciled again.
 func (d *Detector) Suspicion() *Cause {
 	if d.state == notSuspected {
 		return nil

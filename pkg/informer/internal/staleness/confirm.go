@@ -120,10 +120,10 @@ func (c *Checker) relistAndWait(ctx context.Context) bool {
 // waitForStore waits until the store contains the list that the Reflector just received. It returns
 // false if ctx is canceled first.
 //
-// Comparing the store's resourceVersion with listVersion is not enough. A store that lost an event
-// can already be at listVersion, and after a restore of etcd the store is ahead of listVersion. So
-// waitForStore also waits until each object in the store matches the version that the Reflector
-// received. The objects do not have to match at the same time, because they can keep changing.
+// The store's resourceVersion alone does not show whether the store contains the list. A store that
+// lost an event can already be at listVersion, and after a restore of etcd the store is ahead of
+// listVersion. waitForStore therefore also compares each object with the version that the Reflector
+// received. Objects keep changing, so it is enough that each object matches once.
 func (c *Checker) waitForStore(ctx context.Context, listVersion string) bool {
 	differences := func() Versions { return VersionsOf(c.cache.Store.List()).differentFrom(c.cache.Delivered()) }
 	pending := differences()

@@ -33,9 +33,10 @@ type Cause struct {
 // Group groups test runs that probably failed because of the same bug. runs holds the findings of
 // each run, and must be sorted with the simplest run first.
 //
-// If a run has a finding that was not seen before, the run starts a new Cause. Otherwise, the run
-// is added to the most recent Cause that introduced one of its findings. As a result, every finding
-// appears in some Cause, but one bug can be split across several causes.
+// Each run with a new finding starts a new Cause. A run without new findings is added to an
+// existing Cause that shares a finding with the run. If several causes introduced findings of the
+// run, Group picks the latest of them. Every finding appears in some Cause, but one bug can be
+// split across several causes.
 func Group(runs [][]Finding) (causes []Cause) {
 	causeOf := map[findingKey]int{}
 	for run, findings := range runs {

@@ -51,8 +51,9 @@ type Snapshot struct {
 	WritesStatus map[string]bool
 }
 
-// NewState flattens the objects of the snapshot into fields, and normalizes their names and values
-// with n. The ignore list is only used to decide whether a change counts as a rollout.
+// NewState flattens the objects of the snapshot into fields. It uses n to normalize the object
+// names and the field values. The State also records whether each pod template changed during the
+// step, apart from the fields in the ignore list.
 func NewState(snapshot Snapshot, n *Normalizer, ignore IgnoreList) State {
 	state := State{}
 	for _, o := range snapshot.Objects {
