@@ -64,7 +64,7 @@ fuzz: ## fuzz the informer's list and watch decoders, each for FUZZTIME (default
 	done
 
 .PHONY: verify
-verify: ## run the static checks; CHECKS selects from: lint macos logs imports tidy versions codegen manifests
+verify: ## run the static checks; CHECKS selects from: lint macos logs comments imports tidy versions codegen manifests
 	hack/goenv.sh hack/verify.sh $(CHECKS)
 
 .PHONY: generate
