@@ -11,6 +11,8 @@ import (
 // TerminalError wraps err to indicate that retrying cannot fix it, for example because the spec is
 // invalid. If a reconcile returns such an error, the key counts as failing but is not retried. The
 // next event enqueues the key again. TerminalError returns nil if err is nil.
+//
+// The key is still retried if the reconcile timed out, or if the key is suspected of a hot loop.
 func TerminalError(err error) error {
 	if err == nil {
 		return nil

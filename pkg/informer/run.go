@@ -21,7 +21,8 @@ func (i *Informer) Run(stop <-chan struct{}) {
 }
 
 // Start runs the informer in a new goroutine until ctx is canceled. The returned channel is closed
-// when that goroutine exits.
+// when the informer has stopped and its event handlers have returned. If the informer was already
+// started, Start does nothing, and the channel is closed without waiting.
 //
 // Prefer Start to "go RunWithContext(ctx)", because Start marks the informer as started before it
 // returns. From then on, a lister's Get returns an error until the cache has synced. With a go

@@ -29,9 +29,11 @@ var errShutdownTimeout = errors.New("reconciles or tasks are still running after
 // returned, Run releases the Lease and returns nil. Everything that Run started is stopped by then.
 //
 // Run returns an error if an address is already in use, a server or a task fails, the Lease is
-// lost, or the shutdown times out. Multiple errors are joined. After a lost Lease or a shutdown
-// timeout, the caller should exit the process. Reconciles might still be running, although their
-// contexts are canceled and their writes are rejected.
+// lost, or the shutdown times out. It also returns an error if the informers do not stop within 5
+// seconds, for example because an event handler hangs. Multiple errors are joined.
+//
+// After a lost Lease or a shutdown timeout, the caller should exit the process. Reconciles might
+// still be running, although their contexts are canceled and their writes are rejected.
 func (m *Manager) Run(ctx context.Context) error {
 	logger := klog.FromContext(ctx)
 	if err := m.state.beginRun(logger); err != nil {
