@@ -158,7 +158,7 @@ func injectFaults(ctx context.Context, proxy *faultproxy.Proxy, random *rand.Ran
 		proxy.CutConnections,
 		func() { proxy.EndWatches("") },
 		func() { proxy.ExpireWatches("") },
-		func() { proxy.Add(faultproxy.Rule{OpenWatchesOnly: true, Freeze: true}) }, // for good: the client has to give up on them
+		func() { proxy.Add(faultproxy.Rule{OpenWatchesOnly: true, Freeze: true}) }, // permanently, so the client must reopen the watches
 		func() { during(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true}) },
 		func() { during(faultproxy.Rule{Match: faultproxy.IsWatch, Lag: 700 * time.Millisecond}) },
 		func() { during(faultproxy.Rule{Match: everyOther(), Status: http.StatusTooManyRequests}) },
