@@ -153,8 +153,8 @@ func ReadFile(t *testing.T, file string) string {
 	return string(content)
 }
 
-// CodeBlock returns the first code block of the given language in the section of a Markdown page
-// that has the given heading.
+// CodeBlock returns the first code block of the given language below the given heading of a
+// Markdown page.
 func CodeBlock(t *testing.T, page, heading, language string) string {
 	t.Helper()
 	_, section, _ := strings.Cut(ReadFile(t, "../../../"+page), "\n## "+heading+"\n")

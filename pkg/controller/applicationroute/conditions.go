@@ -54,7 +54,7 @@ func listenerProblem(route *v1alpha1.ApplicationRoute, gateway *gatewayv1.Gatewa
 		return status.State{}
 	}
 	for _, hostname := range route.Spec.Hostnames {
-		// problems has an entry for each matching listener. A healthy listener adds the zero State.
+		// problems holds one State for each matching listener. It is zero for a healthy listener.
 		var problems []status.State
 		for _, l := range gateway.Spec.Listeners {
 			if canAttach(l, hostname, route.Namespace == gateway.Namespace) {
