@@ -248,11 +248,17 @@ func TestDiagnoseReconcileThatIgnoresItsDeadline(t *testing.T) {
 		entry := controller.Entry{State: controller.Processing, Since: time.Now(), Due: time.Now().Add(15 * time.Minute)}
 		time.Sleep(time.Hour)
 
-		checkDiagnosis(t, diagnoseWebApp(webApp("web"), entry), diagnosis{
+		want := diagnosis{
 			Verdict: broken, Stage: atWorker,
 			Why: "the reconcile has exceeded its deadline: running for 1h0m0s",
 			Do:  "Save /debug/pprof/goroutine?debug=2 to see where the reconcile hangs, then restart the controller.",
-		})
+		}
+		checkDiagnosis(t, diagnoseWebApp(webApp("web"), entry), want)
+
+		// A controller without a primary informer has no cached object for the key.
+		key := cache.ObjectName{Name: "bucket"}
+		external := &snapshot{external: true, entries: map[cache.ObjectName]controller.Entry{key: entry}}
+		checkDiagnosis(t, external.diagnose(key, nil, diagnosis{}), want)
 	})
 }
 
