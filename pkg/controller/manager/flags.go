@@ -56,7 +56,7 @@ func (o *Options) bindLeaseFlags(flags *flag.FlagSet) {
 			return err
 		})
 	flags.DurationVar(&o.CanaryUnhealthyAfter, "watch-canary-unhealthy-after", o.CanaryUnhealthyAfter,
-		"how long the watch can miss the writes to the canary Lease before /healthz fails")
+		"how long the watch can miss the writes to the canary Lease before /healthz fails; at least twice --watch-canary-interval")
 }
 
 func (o *Options) bindQueueFlags(flags *flag.FlagSet) {

@@ -73,6 +73,7 @@ func TestValidateNamesTheInvalidFlag(t *testing.T) {
 		{"no canary", "--watch-canary-interval=0", ""},
 		{"unhealthy after two canary writes", "--watch-canary-unhealthy-after=2m", ""},
 		{"unhealthy before two canary writes", "--watch-canary-unhealthy-after=119s", "want at least twice --watch-canary-interval"},
+		{"canary interval too long", "--watch-canary-interval=3m", "=5m0s: want at least twice --watch-canary-interval, which is 3m0s"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -41,7 +41,8 @@ func (o *Options) Validate() error {
 	case o.ShutdownTimeout <= 0:
 		return errors.New("--shutdown-timeout: want more than 0")
 	case !o.DisableCanary && (o.CanaryInterval <= 0 || o.CanaryUnhealthyAfter < 2*o.CanaryInterval):
-		return errors.New("--watch-canary-unhealthy-after: want at least twice --watch-canary-interval")
+		return fmt.Errorf("--watch-canary-unhealthy-after=%s: want at least twice --watch-canary-interval, which is %s",
+			o.CanaryUnhealthyAfter, o.CanaryInterval)
 	}
 	return o.validateQueue()
 }
