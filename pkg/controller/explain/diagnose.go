@@ -194,14 +194,10 @@ func (s *snapshot) watchesNamespace(namespace string) bool {
 }
 
 // diagnoseExternalKey diagnoses a queue key that refers to something outside Kubernetes. Such a key
-// has no cached object and no status, so the diagnosis depends only on whether a reconcile is
-// running past its deadline, and on whether the last reconcile failed.
+// has no cached object and no status, so the diagnosis depends only on its reconciles.
 func diagnoseExternalKey(e controller.Entry) diagnosis {
-	if d := diagnoseDeadline(e); d.Verdict != "" {
+	if d := diagnoseWorker(e, nil); d.Verdict != "" {
 		return d
-	}
-	if e.Last.ConsecutiveFailures > 0 {
-		return diagnoseError(e.Last, nil)
 	}
 	return diagnosis{Verdict: unknown, Stage: atWorker, Why: "no reconcile is failing, and this controller has no primary informer",
 		Do: "Check the results of the key's recent reconciles."}
@@ -227,26 +223,22 @@ func (s *snapshot) diagnoseCachedObject(e controller.Entry, o metav1.Object) dia
 	return diagnosis{}
 }
 
-// diagnoseWorker reports a problem if the object's reconcile is still running after its deadline,
-// or if the last reconcile failed. Otherwise, it returns the zero diagnosis.
+// diagnoseWorker reports a problem if the key's reconcile is still running after its deadline, or
+// if the last reconcile failed. Otherwise, it returns the zero diagnosis. o is the cached object,
+// or nil if the key refers to something outside Kubernetes.
 func diagnoseWorker(e controller.Entry, o metav1.Object) diagnosis {
-	if d := diagnoseDeadline(e); d.Verdict != "" {
-		return d
-	}
-	if e.Last.ConsecutiveFailures > 0 {
-		return diagnoseError(e.Last, status.Conditions(o))
-	}
-	return diagnosis{}
-}
-
-// diagnoseDeadline reports a problem if a reconcile of the key is still running after its deadline.
-// Otherwise, it returns the zero diagnosis.
-func diagnoseDeadline(e controller.Entry) diagnosis {
 	if e.State == controller.Processing && time.Now().After(e.Due) {
 		return diagnosis{Verdict: broken, Stage: atWorker, Why: "the reconcile has exceeded its deadline: " + e.Describe(),
 			Do: "Save /debug/pprof/goroutine?debug=2 to see where the reconcile hangs, then restart the controller.", Since: e.Since}
 	}
-	return diagnosis{}
+	if e.Last.ConsecutiveFailures == 0 {
+		return diagnosis{}
+	}
+	var conditions []metav1.Condition
+	if o != nil {
+		conditions = status.Conditions(o)
+	}
+	return diagnoseError(e.Last, conditions)
 }
 
 // diagnoseError returns the diagnosis of an object whose last reconcile failed. The verdict depends
