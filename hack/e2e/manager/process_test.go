@@ -79,15 +79,16 @@ func TestBadFlags(t *testing.T) {
 	t.Parallel()
 	binary := e2e.ControllerBinary(t)
 	for argument, want := range map[string]string{
-		"--workers=0":                "--workers: want more than 0",
-		"--retry-max-delay=-1s":      "--retry-max-delay: want more than 0",
-		"--namespaces=a,b/c":         `--namespaces: "b/c" is not the name of a namespace`,
-		"--default-gateway=a/b/c":    "--default-gateway=a/b/c: want namespace/name",
-		"--default-gateway=a/":       "--default-gateway=a/: want namespace/name",
-		"--shard=blue-canary":        "--shard=blue-canary: want a name that does not end in -canary",
-		"--logging-format=xml":       "--logging-format=xml: want text or json",
-		"--watch-canary-interval=3m": "--watch-canary-unhealthy-after=5m0s: want at least twice --watch-canary-interval, which is 3m0s",
-		"run":                        `"run" is not a flag`,
+		"--workers=0":             "--workers: want more than 0",
+		"--retry-max-delay=-1s":   "--retry-max-delay: want more than 0",
+		"--namespaces=a,b/c":      `--namespaces: "b/c" is not the name of a namespace`,
+		"--default-gateway=a/b/c": "--default-gateway=a/b/c: want namespace/name",
+		"--default-gateway=a/":    "--default-gateway=a/: want namespace/name",
+		"--shard=blue-canary":     "--shard=blue-canary: want a name that does not end in -canary",
+		"--logging-format=xml":    "--logging-format=xml: want text or json",
+		"run":                     `"run" is not a flag`,
+		"--watch-canary-unhealthy-after=30s": "--watch-canary-unhealthy-after=30s: want at least twice " +
+			"--watch-canary-interval, which is 1m0s",
 	} {
 		t.Run(argument, func(t *testing.T) {
 			var stderr strings.Builder
