@@ -22,23 +22,23 @@ import (
 )
 
 // compareJob measures each WebApp controller in four phases: creating all children, restarting,
-// handling a ConfigMap change that rolls half of the WebApps (the storm), and being idle.
+// handling a ConfigMap change that causes a rollout of half of the WebApps, and being idle.
 func compareJob() {
 	n := *webApps
 	all := runJob(n, *rounds, "steadwatch,update,apply", func(o *operator, all results) {
 		var latency time.Duration
-		storm := o.measure("storm", n/2, func() { latency = o.editDuringStorm() })
-		storm[editLatency] = latency.Seconds()
-		all.add("storm", o.name, storm)
+		rollout := o.measure("rollout", n/2, func() { latency = o.editDuringRollout() })
+		rollout[editLatency] = latency.Seconds()
+		all.add("rollout", o.name, rollout)
 		quiet := o.measure("idle", 0, func() { time.Sleep(*idle) })
 		// The allocations of an idle process are mostly caused by the scrape that counts them.
 		delete(quiet, clientAllocs)
 		delete(quiet, serverAllocs)
 		all.add("idle", o.name, quiet)
-		o.verify(n, n/2+1) // the storm, and the one edit
+		o.verify(n, n/2+1) // the rollout, and the one edit
 	})
-	all.print(fmt.Sprintf("%d WebApps; in the storm, a ConfigMap change rolls %d", n, n/2),
-		[]string{"create", "restart", "storm", "idle"},
+	all.print(fmt.Sprintf("%d WebApps; a ConfigMap change causes a rollout of %d of them", n, n/2),
+		[]string{"create", "restart", "rollout", "idle"},
 		elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS, requests, writes, editLatency)
 }
 
@@ -86,9 +86,9 @@ func (c *cluster) seedWebApps(n int) (snapshot string) {
 	return must(c.Snapshot(ctx))
 }
 
-// editDuringStorm changes the ConfigMap of team-0, and then the image of another team's WebApp. It returns how long
+// editDuringRollout changes the ConfigMap of team-0, and then the image of another team's WebApp. It returns how long
 // that edit takes to reach the Deployment.
-func (c *cluster) editDuringStorm() time.Duration {
+func (c *cluster) editDuringRollout() time.Duration {
 	watch := must(c.kube.AppsV1().Deployments("team-1").Watch(ctx, metav1.SingleObject(metav1.ObjectMeta{Name: "app-0"})))
 	defer watch.Stop()
 	<-watch.ResultChan() // the current state
