@@ -129,7 +129,7 @@ func TestPlot(t *testing.T) {
 // appear.
 func TestProgramPrintsOnlyTheReport(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it links the program")
+		t.Skip("builds the program, which takes too long for -short")
 	}
 
 	out, err := exec.CommandContext(t.Context(), "go", "run", ".", "--keys", "count=1", "--workers", "2").Output()
