@@ -21,7 +21,7 @@ demo: ## compare Steadwatch with client-go under four faults, on a local control
 
 .PHONY: lab
 lab: ## follow one change through the informer pipeline, on a local control plane; docs/pipeline.md has exercises
-	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ example.com/platform/byhand ./lab && bin/lab
+	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ example.com/platform/byhand-plain ./lab && bin/lab
 
 .PHONY: test
 test: ## run the tests on a real API server; WHAT=webapp selects packages by directory, and ARGS are flags for go test

@@ -28,21 +28,21 @@ const (
 	firstPod = "web-0"
 )
 
-// lab runs the experiments on byhand, the example controller in docs/examples/byhand. It changes
-// objects as a user would, and injects faults between byhand and the API server.
+// lab runs the experiments on byhand-plain, the example controller in docs/examples/byhand-plain. It changes
+// objects as a user would, and injects faults between byhand-plain and the API server.
 type lab struct {
 	control   *controlplane.ControlPlane
-	program   string // the path of byhand
+	program   string // the path of byhand-plain
 	namespace string // created by run
 	out       io.Writer
-	// patience returns how long to wait for byhand's next line before concluding that none will come.
+	// patience returns how long to wait for byhand-plain's next line before concluding that none will come.
 	patience func() time.Duration
 
 	client kubernetes.Interface // bypasses the proxy
 
 	// Each part gets a new proxy and a new process.
-	proxy  *faultproxy.Proxy
-	byhand *process
+	proxy      *faultproxy.Proxy
+	controller *process
 }
 
 // run runs the parts in order, and stops at the first part that fails.
@@ -60,7 +60,7 @@ func (l *lab) run(ctx context.Context) error {
 		fmt.Fprintln(l.out, "PASSED")
 	}
 	fmt.Fprintln(l.out, "\nAll parts passed. docs/pipeline.md explains this output, starting with part 1.")
-	fmt.Fprintln(l.out, "In the exercises on that page, you break docs/examples/byhand/main.go and run the lab again.")
+	fmt.Fprintln(l.out, "In the exercises on that page, you break docs/examples/byhand-plain/main.go and run the lab again.")
 	return nil
 }
 
@@ -76,26 +76,26 @@ func (l *lab) runPart(ctx context.Context, p part) error {
 		return err
 	}
 	defer proxy.Close()
-	l.proxy, l.byhand = proxy, &process{}
-	defer l.byhand.stop()
+	l.proxy, l.controller = proxy, &process{}
+	defer l.controller.stop()
 	return p.play(ctx)
 }
 
 func (l *lab) say(text string) { fmt.Fprintf(l.out, "\nlab: %s\n", text) }
 
-// start starts byhand behind the proxy.
+// start starts byhand-plain behind the proxy.
 func (l *lab) start() error {
 	kubeconfig := filepath.Join(l.control.Dir(), l.namespace+".kubeconfig")
 	if err := l.control.WriteKubeconfig(kubeconfig, l.proxy.Config()); err != nil {
 		return err
 	}
-	return l.byhand.start(l.program, "-kubeconfig", kubeconfig, "-namespace", l.namespace)
+	return l.controller.start(l.program, "-kubeconfig", kubeconfig, "-namespace", l.namespace)
 }
 
-// startQuietly starts byhand and waits until it is idle. It prints byhand's output only if the
+// startQuietly starts byhand-plain and waits until it is idle. It prints byhand-plain's output only if the
 // start fails.
 //
-// It delays the list of ReplicaSets until the Pods have arrived, so that byhand starts correctly
+// It delays the list of ReplicaSets until the Pods have arrived, so that byhand-plain starts correctly
 // even if it does not wait for its caches. Only the part slowList is meant to detect that mistake.
 func (l *lab) startQuietly(ctx context.Context) error {
 	release := l.holdLists("replicasets")
@@ -103,10 +103,10 @@ func (l *lab) startQuietly(ctx context.Context) error {
 		return err
 	}
 	var hidden strings.Builder
-	err := l.byhand.await(ctx, &hidden, l.patience, enqueues, watches)
+	err := l.controller.await(ctx, &hidden, l.patience, enqueues, watches)
 	if err == nil {
 		release()
-		err = l.byhand.await(ctx, &hidden, l.patience, nothingToWrite, watches)
+		err = l.controller.await(ctx, &hidden, l.patience, nothingToWrite, watches)
 	}
 	if err != nil {
 		fmt.Fprint(l.out, hidden.String())
@@ -114,12 +114,12 @@ func (l *lab) startQuietly(ctx context.Context) error {
 	return err
 }
 
-// await shows byhand's output up to the next line that contains text.
+// await shows byhand-plain's output up to the next line that contains text.
 func (l *lab) await(ctx context.Context, text string) error {
-	return l.byhand.await(ctx, l.out, l.patience, text)
+	return l.controller.await(ctx, l.out, l.patience, text)
 }
 
-// awaitConverged shows byhand's output until byhand has read the given number of replicas from the
+// awaitConverged shows byhand-plain's output until byhand-plain has read the given number of replicas from the
 // spec, and then reports that it has nothing to write.
 func (l *lab) awaitConverged(ctx context.Context, replicas int) error {
 	if err := l.await(ctx, fmt.Sprintf("%s=%d", reconcileReads, replicas)); err != nil {
@@ -128,26 +128,26 @@ func (l *lab) awaitConverged(ctx context.Context, replicas int) error {
 	return l.await(ctx, nothingToWrite)
 }
 
-// followFor shows byhand's output for a while.
+// followFor shows byhand-plain's output for a while.
 func (l *lab) followFor(ctx context.Context, duration time.Duration) error {
 	for end := time.Now().Add(duration); time.Now().Before(end); {
-		if _, err := l.byhand.copyLine(ctx, l.out, time.Until(end)); err != nil && !errors.Is(err, errSilent) {
+		if _, err := l.controller.copyLine(ctx, l.out, time.Until(end)); err != nil && !errors.Is(err, errSilent) {
 			return err
 		}
 	}
 	return nil
 }
 
-// holdLists delays byhand's lists of a resource until release is called.
+// holdLists delays byhand-plain's lists of a resource until release is called.
 func (l *lab) holdLists(resource string) (release func()) {
 	isList := func(r *http.Request) bool { return r.Method == http.MethodGet && !faultproxy.IsWatch(r) }
 	return l.proxy.Add(faultproxy.Rule{URL: "/" + resource, Match: isList, Freeze: true})
 }
 
-// expectReplicas lets byhand finish, and then checks the number of Pods and web's status on the API server.
+// expectReplicas lets byhand-plain finish, and then checks the number of Pods and web's status on the API server.
 func (l *lab) expectReplicas(ctx context.Context, want int) error {
 	if err := l.awaitConverged(ctx, want); errors.Is(err, errSilent) {
-		l.say("byhand has fallen silent.")
+		l.say("byhand-plain has fallen silent.")
 	} else if err != nil {
 		return err
 	}

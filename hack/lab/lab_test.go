@@ -16,7 +16,7 @@ import (
 
 const (
 	pageFile   = "../../docs/pipeline.md"
-	sourceFile = "../../docs/examples/byhand/main.go"
+	sourceFile = "../../docs/examples/byhand-plain/main.go"
 )
 
 // TestPage does what docs/pipeline.md tells its reader to do, and expects what the page says will happen.
@@ -50,7 +50,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// exercise is an exercise of docs/pipeline.md. Replacing before with after in byhand's source must
+// exercise is an exercise of docs/pipeline.md. Replacing before with after in byhand-plain's source must
 // make the lab print the lines in output.
 type exercise struct{ before, after, output string }
 
@@ -72,15 +72,15 @@ func exercises(t *testing.T, page string) (all []exercise) {
 	return all
 }
 
-// runLab runs the lab on a byhand that is built from source, and returns the normalized output.
+// runLab runs the lab on a byhand-plain that is built from source, and returns the normalized output.
 //
-// On a busy machine, a pause in byhand's output does not mean that byhand is done. The lab
-// therefore uses a short timeout only at the point where the predicted output says that byhand
+// On a busy machine, a pause in byhand-plain's output does not mean that byhand-plain is done. The lab
+// therefore uses a short timeout only at the point where the predicted output says that byhand-plain
 // falls silent.
 func runLab(t *testing.T, control *controlplane.ControlPlane, namespace, source, predicted string) string {
 	var out strings.Builder
 	output := func() string { return normalize(strings.ReplaceAll(out.String(), namespace+"/", "lab/")) }
-	beforeSilence, _, fallsSilent := strings.Cut(predicted, "lab: byhand has fallen silent")
+	beforeSilence, _, fallsSilent := strings.Cut(predicted, "lab: byhand-plain has fallen silent")
 	l := &lab{control: control, program: build(t, source), namespace: namespace, out: &out}
 	l.patience = func() time.Duration {
 		if fallsSilent && hasLines(output(), beforeSilence) {
@@ -94,11 +94,11 @@ func runLab(t *testing.T, control *controlplane.ControlPlane, namespace, source,
 	return output()
 }
 
-// build compiles byhand as if its main.go had this content, and returns the path of the program.
+// build compiles byhand-plain as if its main.go had this content, and returns the path of the program.
 func build(t *testing.T, source string) string {
 	dir := t.TempDir()
-	edited, overlayFile, program := filepath.Join(dir, "main.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "byhand")
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{"byhand/main.go": edited}})
+	edited, overlayFile, program := filepath.Join(dir, "main.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "byhand-plain")
+	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{"byhand-plain/main.go": edited}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,9 +108,9 @@ func build(t *testing.T, source string) string {
 		}
 	}
 	cmd := exec.CommandContext(t.Context(), "../goenv.sh", "go", "build", "-C", "../../docs/examples",
-		"-overlay", overlayFile, "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./byhand")
+		"-overlay", overlayFile, "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./byhand-plain")
 	if output, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build byhand: %v\n%s", err, output)
+		t.Fatalf("build byhand-plain: %v\n%s", err, output)
 	}
 	return program
 }

@@ -1,17 +1,17 @@
-// Command lab runs the example controller docs/examples/byhand on a local control plane, and cleans
+// Command lab runs the example controller docs/examples/byhand-plain on a local control plane, and cleans
 // up when it exits:
 //
 //	make lab
 //
-// The lab has six parts. The first part scales a ReplicaSet and shows byhand's output, and each of
-// the other parts injects a fault. After each part, the lab checks on the API server that byhand
+// The lab has six parts. The first part scales a ReplicaSet and shows byhand-plain's output, and each of
+// the other parts injects a fault. After each part, the lab checks on the API server that byhand-plain
 // has done its job. It stops at the first part that fails. docs/pipeline.md has an exercise for
 // each part.
 //
-// parts.go defines the parts, lab.go holds their shared helpers, and process.go runs byhand and
+// parts.go defines the parts, lab.go holds their shared helpers, and process.go runs byhand-plain and
 // reads its output.
 //
-// The lab tracks byhand's progress by reading its output. It fails if byhand no longer prints the
+// The lab tracks byhand-plain's progress by reading its output. It fails if byhand-plain no longer prints the
 // texts that parts.go lists.
 package main
 
@@ -47,7 +47,7 @@ func run(ctx context.Context) error {
 
 	l := &lab{
 		control:   control,
-		program:   "bin/byhand", // compiled by make
+		program:   "bin/byhand-plain", // compiled by make
 		namespace: "lab",
 		out:       os.Stdout,
 		patience:  func() time.Duration { return 5 * time.Second },

@@ -12,7 +12,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
-// The texts that the lab waits for in byhand's output.
+// The texts that the lab waits for in byhand-plain's output.
 const (
 	listsPods      = "lists pods"
 	watches        = "ListerWatcher  watches"
@@ -23,12 +23,12 @@ const (
 	nothingToWrite = "has nothing to write"
 )
 
-// delay is how long the lab continues to hold back a list or a watch after byhand has received its
-// other events. This gives a broken byhand the time to make its mistake.
+// delay is how long the lab continues to hold back a list or a watch after byhand-plain has received its
+// other events. This gives a broken byhand-plain the time to make its mistake.
 const delay = time.Second
 
 // part is one experiment of the lab. When play is called, the ReplicaSet web has the one Pod that
-// it wants, and byhand is not running yet.
+// it wants, and byhand-plain is not running yet.
 type part struct {
 	title string
 	play  func(context.Context) error
@@ -61,7 +61,7 @@ func (l *lab) slowList(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l.say("web already has its 1 Pod. Starting byhand, and holding back the response to its list of Pods.")
+	l.say("web already has its 1 Pod. Starting byhand-plain, and holding back the response to its list of Pods.")
 	release := l.holdLists("pods")
 	if err := l.start(); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (l *lab) slowList(ctx context.Context) error {
 		return err
 	}
 	if after.ResourceVersion != before.ResourceVersion {
-		return errors.New("byhand wrote to web, although web's status was already correct")
+		return errors.New("byhand-plain wrote to web, although web's status was already correct")
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (l *lab) missedDeletion(ctx context.Context) error {
 	if err := l.await(ctx, listsPods); err != nil {
 		return err
 	}
-	l.say("Deleting web's only Pod while byhand is still waiting for the new list.")
+	l.say("Deleting web's only Pod while byhand-plain is still waiting for the new list.")
 	if err := l.pods().Delete(ctx, firstPod, metav1.DeleteOptions{}); err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (l *lab) lastingFailure(ctx context.Context) error {
 		if err := errors.Join(l.await(ctx, enqueues), l.await(ctx, createsPod)); err != nil {
 			return err
 		}
-		return errors.New("byhand is in a hot loop: each attempt writes to web, and that event ends the backoff")
+		return errors.New("byhand-plain is in a hot loop: each attempt writes to web, and that event ends the backoff")
 	}
 	l.say("Each retry waited twice as long as the previous retry. Letting the next attempt succeed.")
 	lift()

@@ -1,11 +1,11 @@
-// Command byhand is a small ReplicaSet controller that assembles the informer pipeline by hand from
-// the parts in client-go:
+// Command byhand-plain is a small ReplicaSet controller that assembles the informer pipeline by
+// hand, from nothing but client-go:
 //
 //	1 ListerWatcher → 2 Reflector, FIFO → 3 Indexer → 4 handler →
 //	5 workqueue → 6 reconcile → 7 clientset
 //
-// Each step prints what it does. "make lab" starts a local control plane and runs byhand against
-// it. docs/pipeline.md explains the output and contains exercises.
+// Each step prints what it does. "make lab" starts a local control plane and runs byhand-plain
+// against it. docs/pipeline.md explains the output and contains exercises.
 //
 // Use it only for learning. It never deletes a Pod, ignores the state of Pods, and would compete
 // with the ReplicaSet controller of a real cluster.
