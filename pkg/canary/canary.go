@@ -76,8 +76,10 @@ type Canary struct {
 }
 
 // Run writes and watches the Lease until ctx is canceled. Call it only in the leader, because two
-// processes must not write the same Lease at the same time.
+// processes must not write the same Lease at the same time. Run can be called again after it has
+// returned.
 func (c *Canary) Run(ctx context.Context) {
+	defer c.stopWaiting()
 	informer := c.newInformer()
 	var running wait.Group
 	running.StartWithContext(ctx, informer.RunWithContext)
@@ -174,6 +176,13 @@ func (c *Canary) await(renewTime time.Time) {
 	}
 }
 
+// stopWaiting forgets the awaited write, because no watch is left that could deliver it.
+func (c *Canary) stopWaiting() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.awaited = time.Time{}
+}
+
 // isMissing reports whether the canary is still waiting for the watch to deliver a write. The wait
 // also ends if the watch delivers a later write. The caller must hold c.mu.
 func (c *Canary) isMissing() bool { return c.observed.Before(c.awaited) }
@@ -206,7 +215,8 @@ func (c *Canary) missingFor() time.Duration {
 }
 
 // Check returns an error if the watch has failed to deliver a write for at least UnhealthyAfter.
-// Use it as a liveness check.
+// Use it as a liveness check. A canary that is not running is healthy, so the check passes in a
+// standby and in a former leader.
 //
 // Check always returns nil until the watch has delivered at least one write to this process. If the
 // watch has never worked, either a permission is missing or watches are broken in the whole

@@ -1,6 +1,7 @@
 package canary
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -123,6 +124,33 @@ func TestLaggingWatchIsHealthy(t *testing.T) {
 			}
 			previous = written
 			time.Sleep(time.Minute)
+		}
+	})
+}
+
+// A process can lose the leader election while a write is outstanding, and win the election again later.
+func TestCanaryThatIsNotRunningIsHealthy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var delivering atomic.Bool
+		c := &Canary{Leases: withUnreliableWatch(&delivering).CoordinationV1().Leases("system"), Name: "canary"}
+		for term := range 2 {
+			delivering.Store(true)
+			ctx, stop := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			running.Go(func() { c.Run(ctx) })
+			time.Sleep(90 * time.Second)
+			delivering.Store(false)
+			time.Sleep(10 * time.Minute)
+			if c.Check() == nil {
+				t.Errorf("term %d: Check returned nil while no watch delivers, want an error", term)
+			}
+
+			stop()
+			running.Wait()
+
+			if err := c.Check(); err != nil {
+				t.Errorf("term %d: Check returned %q after Run has returned, want nil", term, err)
+			}
 		}
 	})
 }
