@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -169,6 +170,40 @@ func TestPageFails(t *testing.T) {
 			f.Check("whether a page has failed", e2e.Equal(failed.Load(), true))
 			f.Check("requests for the first page", e2e.Equal(firstPages.Load(), c.wantFirstPages))
 		})
+	}
+}
+
+// Before Kubernetes 1.34, the API server reads each page after the first from etcd, including the
+// objects that the selector does not match. The feature gate restores that behavior.
+func TestListWithASelectorReadsNothingFromEtcd(t *testing.T) {
+	t.Parallel()
+	gate := controlplane.Config{ExtraAPIServerArgs: []string{"--feature-gates=ListFromCacheSnapshot=false"}}
+	f := e2e.NewFixture(t, controlplane.ForTest(t, gate))
+	for n := range 90 {
+		node := fmt.Sprint("node-", n%3)
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{GenerateName: "p-", Labels: map[string]string{"node": node}}}
+		pod.Spec = corev1.PodSpec{NodeName: node, Containers: []corev1.Container{{Name: "c", Image: "i"}}}
+		_, err := f.Kube.CoreV1().Pods(f.Namespace).Create(t.Context(), pod, metav1.CreateOptions{})
+		f.Must(err)
+	}
+	etcdLists := func() string {
+		metrics, err := f.Kube.CoreV1().RESTClient().Get().AbsPath("/metrics").DoRaw(t.Context())
+		f.Must(err)
+		return string(regexp.MustCompile(`etcd_requests_total{.*operation="list",resource="pods"} \d+`).Find(metrics))
+	}
+	for name, c := range map[string]struct {
+		options  informer.Options
+		wantPods int
+		wantEtcd bool
+	}{
+		"field selector": {options: informer.Options{FieldSelector: "spec.nodeName=node-0"}, wantPods: 30},
+		"label selector": {options: informer.Options{LabelSelector: "node=node-0"}, wantPods: 30},
+		"no selector":    {wantPods: 90, wantEtcd: true},
+	} {
+		before := etcdLists()
+		i := e2e.SyncedInformer[*corev1.Pod](f, f.ControlPlane.Config(), corev1.SchemeGroupVersion.WithResource("pods"), c.options)
+		f.Check(name+": cached pods", e2e.Equal(i.Status().Objects, c.wantPods))
+		f.Check(name+": whether pods were listed from etcd", e2e.Equal(etcdLists() != before, c.wantEtcd))
 	}
 }
 

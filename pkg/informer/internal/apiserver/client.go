@@ -83,7 +83,7 @@ type DecodeFunc func(wire.Raw) runtime.Object
 func (c Client) List(ctx context.Context, expected int, decode DecodeFunc,
 	onError func(error)) (*internalversion.List, error) {
 	list := &internalversion.List{}
-	limit := int64(2*expected + firstPageSize)
+	limit := c.firstLimit(expected)
 	delay := baseRetryDelay
 	for {
 		start := time.Now()
@@ -110,6 +110,19 @@ func (c Client) List(ctx context.Context, expected int, decode DecodeFunc,
 		}
 		delay = min(2*delay, maxRetryDelay)
 	}
+}
+
+// firstLimit returns the size of the first page of a list with about expected objects.
+//
+// A list with a selector starts with the largest page. Before Kubernetes 1.34, the API server
+// serves only the first page from its watch cache. It reads later pages from etcd, including all
+// the objects that do not match the selector.
+func (c Client) firstLimit(expected int) int64 {
+	limit := int64(2*expected + firstPageSize)
+	if c.LabelSelector != "" || c.FieldSelector != "" {
+		return max(limit, maxPageSize)
+	}
+	return limit
 }
 
 // nextPageSize returns the size for the next page of a list, given the size and the duration of the
