@@ -62,25 +62,6 @@ func NewForNamespaces(config *rest.Config, example Object, resource schema.Group
 	return informers, nil
 }
 
-// NewListerWatcher returns the ListerWatcher that an [Informer] uses, so that you can run it with
-// your own Reflector. Use it with only one Reflector. It returns the same errors as [New].
-//
-// Each item is either a T or, if the object cannot be decoded, an *UndecodableError. Therefore,
-// pass nil as the Reflector's expected type, and check the type of each item that you read from the
-// store.
-//
-// Like an Informer, the ListerWatcher reopens a watch that stays open but delivers nothing. Unlike
-// an Informer, it does not compare the cache with the API server, does not detect an API server
-// that cannot reach etcd, and is not tracked by a [Monitor].
-func NewListerWatcher[T Type](config *rest.Config, resource schema.GroupVersionResource, o Options) (cache.ListerWatcher, error) {
-	o = o.withDefaults()
-	connection, err := connect(config, resource, o)
-	if err != nil {
-		return nil, err
-	}
-	return withoutWatchList{toListWatch(newListWatch(connection, *new(T), resource, o))}, nil
-}
-
 // connect validates the options and creates the connection to the API server, without sending a
 // request. It is the only step of the constructors that can fail.
 func connect(config *rest.Config, resource schema.GroupVersionResource, o Options) (*apiserver.Connection, error) {
@@ -143,7 +124,8 @@ func newInformer(source *listWatch, config *rest.Config, o Options) *Informer {
 	})
 	i.store = i.sharedIndexInformer.GetIndexer()
 	i.assumed = assume.New(i.store)
-	top.ListWatch = toListWatch(i.assumed.Wrap(source))
+	wrapped := i.assumed.Wrap(source)
+	top.ListWatch = &cache.ListWatch{ListWithContextFunc: wrapped.ListWithContext, WatchFuncWithContext: wrapped.WatchWithContext}
 
 	examined := staleness.Cache{
 		Store:        i.store,

@@ -43,10 +43,7 @@ func (i *Informer) Start(ctx context.Context) (stopped <-chan struct{}) {
 // pass to run, which carries the informer's logger. If the informer was already started,
 // markStarted does nothing and isFirst is false.
 func (i *Informer) markStarted(ctx context.Context) (_ context.Context, isFirst bool) {
-	logger := klog.LoggerWithValues(klog.FromContext(ctx), "resource", i.String(), "namespace", i.Namespace())
-	if i.cluster != "" {
-		logger = klog.LoggerWithValues(logger, "cluster", i.cluster)
-	}
+	logger := i.source.logger(ctx, i.cluster)
 	ctx = klog.NewContext(ctx, logger)
 	if !i.runContext.CompareAndSwap(nil, &ctx) {
 		return nil, false

@@ -4,7 +4,7 @@
 //   - If the controller uses a generated SharedInformerFactory, call [Register].
 //   - If the controller is built on controller-runtime, call [NewInformerFunc].
 //   - If the controller creates its informers by hand, you do not need this package. Call
-//     [informer.New] instead.
+//     [informer.New] or [informer.NewListerWatcher] instead.
 //
 // docs/migrate.md describes the migration step by step.
 //

@@ -226,7 +226,7 @@ func (c Client) probe(ctx context.Context, timeout time.Duration) error {
 		_, err = io.Copy(io.Discard, body)
 		body.Close()
 	}
-	if isInvalidOrDenied(err) {
+	if IsInvalidOrDenied(err) {
 		// This error says nothing about the server's health, and regular lists report it.
 		return nil
 	}
@@ -239,8 +239,8 @@ func (c Client) probe(ctx context.Context, timeout time.Duration) error {
 	return err
 }
 
-// isInvalidOrDenied reports whether err is a 400, 401, 403 or 404 response. These responses
+// IsInvalidOrDenied reports whether err is a 400, 401, 403 or 404 response. These responses
 // indicate a problem with the request, not with the API server.
-func isInvalidOrDenied(err error) bool {
+func IsInvalidOrDenied(err error) bool {
 	return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || apierrors.IsBadRequest(err)
 }

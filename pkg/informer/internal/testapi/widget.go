@@ -1,4 +1,5 @@
-// Package testapi defines an API type for the tests of pkg/informer and its subpackages.
+// Package testapi provides an API type and a fake server for the tests and examples of pkg/informer
+// and its subpackages.
 package testapi
 
 import (
