@@ -17,12 +17,12 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// Process is a running cmd/controller.
+// Process is a running controller.
 type Process struct {
 	*os.Process
 	// WaitForExit returns the result of exec.Cmd.Wait. It may be called more than once.
 	WaitForExit func() error
-	// The addresses on which the process listens, as host:port.
+	// The addresses on which cmd/controller listens, as host:port.
 	HealthAddress, MetricsAddress, DebugAddress string
 
 	logFile string
@@ -46,23 +46,31 @@ func (f *Fixture) KubeconfigOf(config *rest.Config) string {
 // so that benchmarks can use it.
 func StartProcess(t testing.TB, binary, namespace, kubeconfig string, env []string, flags ...string) *Process {
 	t.Helper()
-	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	p := &Process{logFile: log.Name(), HealthAddress: FreeAddress(t), MetricsAddress: FreeAddress(t), DebugAddress: FreeAddress(t)}
+	health, metrics, debug := FreeAddress(t), FreeAddress(t), FreeAddress(t)
 	defaults := []string{
 		"--kubeconfig=" + kubeconfig,
 		"--namespaces=" + namespace,
 		"--leader-election-namespace=" + namespace,
 		"--default-gateway=gateways/public",
-		"--health-probe-bind-address=" + p.HealthAddress,
-		"--metrics-bind-address=" + p.MetricsAddress,
-		"--debug-bind-address=" + p.DebugAddress,
+		"--health-probe-bind-address=" + health,
+		"--metrics-bind-address=" + metrics,
+		"--debug-bind-address=" + debug,
 		"-v=2",
 	}
-	command := exec.Command(binary, append(defaults, flags...)...)
+	p := StartProgram(t, binary, env, append(defaults, flags...)...)
+	p.HealthAddress, p.MetricsAddress, p.DebugAddress = health, metrics, debug
+	return p
+}
+
+// StartProgram starts any controller with exactly the given flags. It ends with the test.
+func StartProgram(t testing.TB, binary string, env []string, flags ...string) *Process {
+	t.Helper()
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	command := exec.Command(binary, flags...)
 	// The make targets tune the garbage collector for the control plane. The controller is tested
 	// with Go's defaults, unless env overrides them.
 	command.Env = slices.Concat(os.Environ(), []string{"GOGC=100", "GOMEMLIMIT=off"}, env)
@@ -70,7 +78,7 @@ func StartProcess(t testing.TB, binary, namespace, kubeconfig string, env []stri
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	p.Process, p.WaitForExit = command.Process, sync.OnceValue(command.Wait)
+	p := &Process{Process: command.Process, WaitForExit: sync.OnceValue(command.Wait), logFile: log.Name()}
 	t.Cleanup(func() {
 		p.KillAndWait()
 		if t.Failed() {

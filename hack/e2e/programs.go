@@ -55,6 +55,7 @@ type program struct {
 var (
 	controllerProgram = &program{module: "../../..", pkg: "./cmd/controller"}
 	pluginProgram     = &program{module: "../../..", pkg: "./cmd/kubectl-steadwatch"}
+	byHandProgram     = &program{module: "../..", pkg: "example.com/platform/byhand-hardened"}
 	kustomizeProgram  = &program{module: "../../tools", pkg: "sigs.k8s.io/kustomize/kustomize/v5"}
 )
 
@@ -63,6 +64,9 @@ func ControllerBinary(t testing.TB) string { return controllerProgram.path(t) }
 
 // PluginBinary builds the kubectl plugin and returns the path of the binary.
 func PluginBinary(t testing.TB) string { return pluginProgram.path(t) }
+
+// ByHandBinary builds the example byhand-hardened and returns the path of the binary.
+func ByHandBinary(t testing.TB) string { return byHandProgram.path(t) }
 
 // path builds the program on first use and returns the path of the binary.
 func (p *program) path(t testing.TB) string {
