@@ -12,7 +12,7 @@ import (
 func TestExcerptsMatchTheExamples(t *testing.T) {
 	sources := read(t, "examples/*.go") + read(t, "examples/*/main.go") + read(t, "examples/*/sweep_test.go") +
 		read(t, "../pkg/controller/child/recipes_system_test.go")
-	for _, page := range []string{"embed.md", "pipeline.md", "platforms.md", "sweep.md"} {
+	for _, page := range []string{"by-hand.md", "embed.md", "pipeline.md", "platforms.md", "sweep.md"} {
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
 		if len(blocks) == 0 {
 			t.Errorf("%s: got no block of Go, want at least one", page)
