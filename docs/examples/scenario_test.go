@@ -55,7 +55,7 @@ func TestChildWithAnotherName(t *testing.T) {
 	c.waitFor(deploymentPath+"www", `"generation":1,.*"replicas":3`)
 }
 
-func TestAnnotationPausesAControllerThatKnowsNothingOfIt(t *testing.T) {
+func TestAnnotationPausesAFoo(t *testing.T) {
 	c := install(t, plane.ForTest(t))
 	p := c.start()
 	c.apply("Foo", "{namespace: NS, name: shop, annotations: {steadwatch.tejo.dev/paused: not yet}}", "{deploymentName: web, replicas: 2}")

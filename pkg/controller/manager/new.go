@@ -2,6 +2,7 @@ package manager
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/explain"
@@ -47,7 +48,14 @@ func New(options *Options) (*Manager, error) {
 		return nil, err
 	}
 
-	m.controllers = &controllerSet{options: o, state: m.state, election: m.election, factory: factory, debug: debug}
+	m.controllers = &controllerSet{
+		options:  o,
+		state:    m.state,
+		election: m.election,
+		factory:  factory,
+		debug:    debug,
+		events:   m.NewRecorder(runtime.NewScheme()),
+	}
 	m.clusters = &clusterSet{
 		options:            o,
 		state:              m.state,

@@ -27,6 +27,13 @@ func pausedWebApp(reason string) *v1alpha1.WebApp {
 	return app
 }
 
+func (r *replica) addPausableController(reconcile controller.ReconcileFunc) {
+	r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+		primary, reconcile := reconcileWebApps(reconcile)(scope, queue)
+		return Pausable(primary), reconcile
+	})
+}
+
 func TestWhichObjectsArePaused(t *testing.T) {
 	deleted := pausedWebApp("incident")
 	deleted.DeletionTimestamp = new(metav1.Now())
@@ -58,7 +65,7 @@ func TestWhichObjectsArePaused(t *testing.T) {
 				var calls atomic.Int32
 				// This controller has no event handler, so only the Manager can enqueue the object.
 				setup := func(scope *shared.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc) {
-					return shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{}), counting(&calls)
+					return Pausable(shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})), counting(&calls)
 				}
 				r.mustAdd("webapp", controller.Options{}, setup)
 				r.start()
@@ -89,11 +96,13 @@ func TestPausedObjectIsNeitherFailingNorNotReady(t *testing.T) {
 		setReady(app, metav1.ConditionFalse, 1)
 		server.put(t, "webapps", app)
 		leader := newReplica(t, server)
-		leader.addController("webapp", controller.Options{}, func(context.Context, cache.ObjectName) (controller.Result, error) {
+		leader.addPausableController(func(context.Context, cache.ObjectName) (controller.Result, error) {
 			return controller.Result{}, errors.New("failed")
 		})
 		leader.start()
-		standby := startReplica(t, server)
+		standby := newReplica(t, server)
+		standby.addPausableController(succeed)
+		standby.start()
 		advance(time.Minute)
 		leader.checkMetrics("before the pause", map[string]string{failing: "1", notReady: "1", pausedSeries: ""})
 
@@ -112,7 +121,9 @@ func TestPauseIsNoPartOfTheTimeToConverge(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
-		r := startReplica(t, server)
+		r := newReplica(t, server)
+		r.addPausableController(succeed)
+		r.start()
 		server.put(t, "webapps", pausedWebApp("incident"))
 		advance(time.Hour)
 
@@ -122,5 +133,31 @@ func TestPauseIsNoPartOfTheTimeToConverge(t *testing.T) {
 		server.put(t, "webapps", app)
 
 		r.checkBody(metricsAddress, "/metrics", `steadwatch_convergence_seconds_count{controller="webapp"} 1`, false)
+	})
+}
+
+// A tenant must not be able to hide an object from a controller that enforces a policy.
+func TestAnnotationHasNoEffectUnlessTheControllerOptsIn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newAPIServer()
+		r := newReplica(t, server)
+		var calls atomic.Int32
+		r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+			apps := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
+			apps.AddEventHandler(queue.EnqueueSelf())
+			return apps, counting(&calls)
+		})
+		r.start()
+		app := pausedWebApp("hide me")
+		setReady(app, metav1.ConditionFalse, 1)
+
+		server.put(t, "webapps", app)
+
+		if got := calls.Load(); got != 1 {
+			t.Errorf("got %d reconciles, want 1", got)
+		}
+		const notReady = `steadwatch_objects_not_ready{controller="webapp",kind="WebApp",object_namespace="prod",reason="Rollout"}`
+		r.checkMetrics("with the annotation", map[string]string{pausedSeries: "", notReady: "1"})
+		r.checkBody(debugAddress, "/debug/explain?kind=webapp&key=prod/web", "paused", false)
 	})
 }

@@ -84,7 +84,7 @@ func (c *Controller) Instrument(o controller.Options) controller.Options {
 // ConvergenceHandler returns an event handler that measures how long objects take to become Ready.
 // The measurement starts when a watch delivers a new object or a changed spec. Add the handler to
 // the informer for the kind that the controller reconciles.
-func (c *Controller) ConvergenceHandler() cache.ResourceEventHandler {
+func (c *Controller) ConvergenceHandler(isPausable bool) cache.ResourceEventHandler {
 	// changedAt maps a cache.ObjectName to the time.Time of the object's last spec change. It is a
 	// sync.Map, because the informers of several namespaces call the handler concurrently.
 	var changedAt sync.Map
@@ -100,7 +100,7 @@ func (c *Controller) ConvergenceHandler() cache.ResourceEventHandler {
 			if o.GetGeneration() != before.(metav1.Object).GetGeneration() {
 				changedAt.Store(key, time.Now())
 			}
-			if pause.IsPaused(o) || pause.IsPaused(before.(metav1.Object)) {
+			if isPausable && (pause.IsPaused(o) || pause.IsPaused(before.(metav1.Object))) {
 				// Discard the measurement, because the time spent paused does not reflect the speed
 				// of the controller.
 				changedAt.Delete(key)
