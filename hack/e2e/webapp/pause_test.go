@@ -14,6 +14,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
 // The tests of the pause run cmd/controller, because it is the manager that skips the reconciles.
@@ -43,7 +44,7 @@ func TestPausedWebAppCausesNoWritesUntilItIsResumed(t *testing.T) {
 	var mu sync.Mutex
 	var writes []string
 	kubeconfig := f.KubeconfigOf(f.StartProxy(f.Intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
-		if r.Method != http.MethodGet && !strings.Contains(r.URL.Path, "/leases") {
+		if r.Method != http.MethodGet && !strings.Contains(r.URL.Path, "/leases") && !strings.Contains(r.URL.Path, "/events") {
 			mu.Lock()
 			writes = append(writes, r.Method+" "+r.URL.Path)
 			mu.Unlock()
@@ -63,11 +64,12 @@ func TestPausedWebAppCausesNoWritesUntilItIsResumed(t *testing.T) {
 	f.CreateApp(func(s *v1alpha1.WebAppSpec) { s.ConfigRef = "web" })
 	f.WaitForCondition("Ready", "False RollingOut")
 	f.RollOut()
-	f.WaitForEvent("Available") // Events are written in the background
+	f.WaitForCondition("Ready", "True Available")
 	before := f.WaitForDeployment("created", e2e.HasImage("web:1"))
 
 	setPauseAnnotation(f, `"incident 7"`)
 	waitUntilPaused(f, p, "incident 7")
+	f.WaitForEvent("ReconcilePaused")
 	f.Check("whether the writes before the pause were recorded", e2e.Equal(len(takeWrites()) > 0, true))
 	f.PatchDeployment(types.JSONPatchType, `[{"op": "add", "path": "/spec/template/spec/containers/0/image", "value": "hotfix"}]`)
 	config.Data = map[string]string{"a": "b"}
@@ -79,7 +81,7 @@ func TestPausedWebAppCausesNoWritesUntilItIsResumed(t *testing.T) {
 	waitUntilPaused(f, f.RunBinary(kubeconfig), "incident 8")
 
 	if got := takeWrites(); len(got) > 0 {
-		t.Errorf("got the writes %q during the pause, want none except to Leases", got)
+		t.Errorf("got the writes %q during the pause, want none except to Leases and Events", got)
 	}
 	f.WaitForDeployment("the edit to stay", e2e.HasImage("hotfix"))
 
@@ -108,4 +110,22 @@ func TestPausedWebAppIsDrainedWhenItIsDeleted(t *testing.T) {
 	f.WaitForDeployment("no replicas", e2e.HasReplicas(0))
 	f.RollOut()
 	f.WaitUntilAppIsGone()
+}
+
+func TestHotfixStaysAlthoughTheWatchHasNotDeliveredThePause(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	proxy := f.StartProxy(f.ControlPlane.Config())
+	f.RunBinary(f.KubeconfigOf(proxy.Config()))
+	f.CreateApp()
+	f.RollOut()
+	f.WaitForCondition("Ready", "True Available")
+	proxy.Add(faultproxy.Rule{URL: "/webapps", Match: faultproxy.IsWatch, Freeze: true})
+
+	command, _, _ := strings.Cut(e2e.CodeBlock(t, "docs/webapp.md", "Pause", "sh"), "\n")
+	e2e.Output(t, f.AsAdmin("sh", "-c", strings.Replace(command, "NAME", "web -n "+f.Namespace, 1)))
+	e2e.Output(t, f.AsAdmin("sh", "-c", "kubectl set image deployment/web app=hotfix -n "+f.Namespace))
+
+	f.WaitForEvent("ReconcilePaused")
+	f.WaitForDeployment("the hotfix to stay", e2e.HasImage("hotfix"))
 }

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -92,18 +93,22 @@ func (s *Set[T]) otherManagers(child T, fields []fieldpath.Path) []string {
 	return managers
 }
 
-// recordRevert records a Warning Event on the owner that lists the reverted fields and who changed
-// them. It does nothing if Set.Events is nil, or if no other writer caused the changes.
-func (s *Set[T]) recordRevert(owner metav1.Object, child T, drifts []drift) {
-	object, isObject := owner.(runtime.Object)
-	changes := describeForeignChanges(drifts)
-	if s.Events == nil || !isObject || changes == "" {
-		return
+// recordRevert records an Event that lists the fields that other writers had changed, if any.
+func (s *Set[T]) recordRevert(ctx context.Context, owner metav1.Object, child T, drifts []drift) {
+	advice := "Change the " + s.ownerKind.Kind + " instead"
+	if pause.IsEnabled(ctx) {
+		advice += ", or pause it with the annotation " + pause.Annotation + "=REASON"
 	}
-	s.Events.Event(object, corev1.EventTypeWarning, "Reverted", status.Sanitize(fmt.Sprintf(
-		"%v %q: reverted %s. Change the %s instead, or pause it with the annotation %s=REASON. "+
-			"Fields that other writers added were kept.",
-		s.cached, child.GetName(), changes, s.ownerKind.Kind, pause.Annotation)))
+	if changes := describeForeignChanges(drifts); changes != "" {
+		s.warn(owner, child, "Reverted", fmt.Sprintf("reverted %s. %s. Compatible fields that other writers added were kept.", changes, advice))
+	}
+}
+
+// warn records a Warning Event about child on owner, if Set.Events is set.
+func (s *Set[T]) warn(owner metav1.Object, child T, reason, message string) {
+	if object, isObject := owner.(runtime.Object); isObject && s.Events != nil {
+		s.Events.Event(object, corev1.EventTypeWarning, reason, status.Sanitize(fmt.Sprintf("%v %q: %s", s.cached, child.GetName(), message)))
+	}
 }
 
 // describeForeignChanges returns a description of the fields that other writers changed or removed,

@@ -2,13 +2,8 @@ package child
 
 import (
 	"slices"
-	"strings"
-	"sync"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
-	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
@@ -45,23 +40,6 @@ type configuredField struct {
 	path  fieldpath.Path
 	value any
 }
-
-// mayBeFreeForm reports whether the kinds in the given API group can contain fields without a
-// schema. Only custom resources can contain such fields, so it returns false for built-in groups.
-// Callers must not compare the values of built-in kinds, because the API server drops their empty
-// values.
-func mayBeFreeForm(group string) bool {
-	return strings.Contains(group, ".") && !builtInKinds().IsGroupRegistered(group)
-}
-
-// builtInKinds returns a scheme that contains only the built-in kinds of Kubernetes. The scheme is
-// built on first use and never changes. client-go's scheme.Scheme cannot be used instead, because
-// programs add their custom resources to it.
-var builtInKinds = sync.OnceValue(func() *runtime.Scheme {
-	kinds := runtime.NewScheme()
-	utilruntime.Must(scheme.AddToScheme(kinds))
-	return kinds
-})
 
 // hasNothingToOwn reports whether the desired value at path can never appear in managedFields. This
 // is the case if the value contains only empty lists that are merged item by item, such as "env:
@@ -100,7 +78,7 @@ func missingBelow(owned *fieldpath.Set, desired, live any) (missing []configured
 			missing = append(missing, missingAt(owned, fieldpath.PathElement{FieldName: &name}, field, liveFields[name])...)
 		}
 	case []any:
-		index := newListIndex(owned)
+		index := newListIndex(owned, desired)
 		liveItems, _ := live.([]any)
 		liveByElement := map[*fieldpath.PathElement]any{}
 		// Iterate backward, so that the first of several items with the same key wins.

@@ -15,6 +15,9 @@ type listIndex struct {
 	elements []fieldpath.PathElement
 	// keyNames lists the fields that form the key of an item. It is empty for a list of type set.
 	keyNames []string
+	// claimed holds the elements whose complete key is configured. An item that omits a key field
+	// never matches them, so that {port: 80} is not taken for {port: 80, protocol: UDP}.
+	claimed map[*fieldpath.PathElement]bool
 
 	// tables contains one lookup table for each combination of key fields that occurs in the items.
 	// Several tables are needed because an item can omit a key field that has a default, such as
@@ -23,8 +26,8 @@ type listIndex struct {
 	tables map[string]map[string]*fieldpath.PathElement
 }
 
-func newListIndex(owned *fieldpath.Set) *listIndex {
-	index := &listIndex{tables: map[string]map[string]*fieldpath.PathElement{}}
+func newListIndex(owned *fieldpath.Set, configured []any) *listIndex {
+	index := &listIndex{claimed: map[*fieldpath.PathElement]bool{}, tables: map[string]map[string]*fieldpath.PathElement{}}
 	for element := range owned.Members.All() {
 		if element.Key == nil && element.Value == nil {
 			continue
@@ -36,6 +39,12 @@ func newListIndex(owned *fieldpath.Set) *listIndex {
 					index.keyNames = append(index.keyNames, key.Name)
 				}
 			}
+		}
+	}
+	for _, item := range configured {
+		isOmitted := func(name string) bool { return asStruct(item)[name] == nil }
+		if len(index.keyNames) > 1 && !slices.ContainsFunc(index.keyNames, isOmitted) {
+			index.claimed[index.elementFor(item)] = true
 		}
 	}
 	return index
@@ -51,7 +60,9 @@ func (l *listIndex) elementFor(item any) *fieldpath.PathElement {
 	if !found {
 		table = make(map[string]*fieldpath.PathElement, len(l.elements))
 		for i, element := range slices.Backward(l.elements) {
-			table[l.identify(itemOf(element), names)] = &l.elements[i]
+			if !l.claimed[&l.elements[i]] {
+				table[l.identify(itemOf(element), names)] = &l.elements[i]
+			}
 		}
 		l.tables[combination] = table
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/tools/record"
 )
 
 // injections are the fields that another writer adds in addition to the configured fields. Each
@@ -40,7 +41,7 @@ func (f *fixture) expectInjections() {
 	}
 }
 
-func TestReapplyKeepsWhatTheRejectionDoesNotName(t *testing.T) {
+func TestReapplyRemovesOnlyExcludedFields(t *testing.T) {
 	t.Parallel()
 	replacedPort := setField(container+"/ports/0/containerPort", "9090")
 	recreate := []string{"paused: true", "paused: true\n  strategy: {type: Recreate}"}
@@ -144,5 +145,24 @@ func TestReapplyKeepsAnImmutableFieldOfAnotherWriter(t *testing.T) {
 	ignoreNodePort := cmpopts.IgnoreMapEntries(func(name string, _ any) bool { return name == "nodePort" })
 	if diff := cmp.Diff(content(want), content(got), ignoreNodePort); diff != "" {
 		t.Errorf("content after the revert (-want +got):\n%s", diff)
+	}
+}
+
+func TestEventNamesARemovedFieldAndItsWriter(t *testing.T) {
+	t.Parallel()
+	f, events := newFixture(t, deployments), record.NewFakeRecorder(10)
+	f.set.Events = events
+	f.mustApply(deployment)
+	f.edit(setField(container+"/readinessProbe", "{tcpSocket: {port: 1}}"))
+	f.syncCache()
+
+	// Recreate also removes rollingUpdate, which is a default and has no writer.
+	f.mustApply(editedDeployment("paused: true", "paused: true\n  strategy: {type: Recreate}"))
+
+	if len(events.Events) != 1 {
+		t.Fatalf("got %d Events, want 1", len(events.Events))
+	}
+	if got, want := <-events.Events, `.readinessProbe.tcpSocket, set by field manager "intruder"`; !strings.Contains(got, want) {
+		t.Errorf("got the Event %q, want it to contain %q", got, want)
 	}
 }

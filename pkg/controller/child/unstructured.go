@@ -4,10 +4,14 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
+	"strings"
+	"sync"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/json"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -44,7 +48,7 @@ func normalize(original any) (*unstructured.Unstructured, []byte, error) {
 	if child.GetAPIVersion() == "v1" {
 		keepKeysWithoutValue(child.Object)
 	}
-	dropUnset(child.Object)
+	dropUnset(child.Object, !mayBeFreeForm(child.GroupVersionKind().Group))
 
 	metadata, _ := child.Object["metadata"].(map[string]any)
 	maps.DeleteFunc(metadata, func(_ string, value any) bool { return isEmpty(value) })
@@ -89,26 +93,51 @@ func moveStringData(content map[string]any) {
 // dropUnset recursively removes null fields from value, because applying a null field would take
 // the field away from other writers.
 //
-// dropUnset also removes an empty protocol from a port. Server-side apply identifies a port by its
-// number and protocol, and the API server stores an empty protocol as "TCP". The next apply would
-// not recognize the stored port, and would add the port a second time.
-func dropUnset(value any) {
+// In a built-in kind, dropUnset also removes an empty protocol from each port. The API server
+// stores an empty protocol as "TCP". The next apply would not recognize the stored port, and would
+// add the port a second time.
+func dropUnset(value any, isBuiltIn bool) {
 	switch value := value.(type) {
 	case map[string]any:
-		if value["protocol"] == "" && (value["port"] != nil || value["containerPort"] != nil) {
-			delete(value, "protocol")
+		ports, _ := value["ports"].([]any)
+		for _, port := range ports {
+			if isBuiltIn && asStruct(port)["protocol"] == "" {
+				delete(asStruct(port), "protocol")
+			}
 		}
 		for name, field := range value {
 			if field == nil {
 				delete(value, name)
 			}
-			dropUnset(field)
+			dropUnset(field, isBuiltIn)
 		}
 	case []any:
 		for _, item := range value {
-			dropUnset(item)
+			dropUnset(item, isBuiltIn)
 		}
 	}
+}
+
+// mayBeFreeForm reports whether the kinds in the given API group can contain fields without a
+// schema. Only custom resources can contain such fields, so it returns false for built-in groups.
+// Callers must not compare the values of built-in kinds, because the API server drops their empty
+// values.
+func mayBeFreeForm(group string) bool {
+	return strings.Contains(group, ".") && !builtInKinds().IsGroupRegistered(group)
+}
+
+// builtInKinds returns a scheme that contains only the built-in kinds of Kubernetes. The scheme is
+// built on first use and never changes. client-go's scheme.Scheme cannot be used instead, because
+// programs add their custom resources to it.
+var builtInKinds = sync.OnceValue(func() *runtime.Scheme {
+	kinds := runtime.NewScheme()
+	utilruntime.Must(scheme.AddToScheme(kinds))
+	return kinds
+})
+
+func asStruct(value any) map[string]any {
+	fields, _ := value.(map[string]any)
+	return fields
 }
 
 func isEmpty(value any) bool {
