@@ -77,3 +77,67 @@ func TestServiceIsTakenOverOnceItHasAnOwnerReference(t *testing.T) {
 		})
 	}
 }
+
+// In each case, the new spec conflicts with a field of another writer. Only a person can decide which of the two is right.
+func TestConflictWritesNothingAndShowsInTheStatus(t *testing.T) {
+	t.Parallel()
+	template := func(fields string) string {
+		return `{"template": {"spec": {"containers": [{"name": "app", ` + fields + `}]}}}`
+	}
+	for name, test := range map[string]struct{ theirs, ours, want string }{
+		"resources": {
+			theirs: `"resources": {"limits": {"cpu": "1", "memory": "1Gi", "example.com/gpu": "1"}}`,
+			ours:   `"resources": {"requests": {"memory": "2Gi"}}`,
+			want:   "example.com/gpu",
+		},
+		"securityContext": {
+			theirs: `"securityContext": {"allowPrivilegeEscalation": false, "runAsNonRoot": true, "readOnlyRootFilesystem": true}`,
+			ours:   `"securityContext": {"capabilities": {"add": ["CAP_SYS_ADMIN"]}}`,
+			want:   "runAsNonRoot",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+			f.StartControllers()
+			f.CreateApp()
+			f.WaitForDeployment("the first version", e2e.HasImage("web:1"))
+			f.PatchDeployment(types.StrategicMergePatchType, `{"spec": `+template(test.theirs)+`}`)
+			f.Settle()
+
+			f.PatchApp(template(test.ours))
+
+			f.WaitForCondition("Ready", "False Invalid")
+			d := f.WaitForDeployment("the same image", e2e.HasImage("web:1"))
+			f.Check("the container", e2e.Contains(e2e.ToJSON(d.Spec.Template.Spec.Containers[0]), test.want))
+		})
+	}
+}
+
+// Scripts wait for observedGeneration and updatedReplicas, as they do for a Deployment.
+func TestPodsOfAnEarlierTemplateDoNotCountAsUpdated(t *testing.T) {
+	t.Parallel()
+	for reason, edit := range map[string]string{
+		"RollingOut":       `{"image": "web:2"}`,
+		"ConfigMapMissing": `{"image": "web:2", "configRef": "missing"}`,
+		"Invalid":          `{"image": "web:2", "template": {"spec": {"nodeSelector": {"a": "-"}, "containers": [{"name": "app"}]}}}`,
+	} {
+		t.Run(reason, func(t *testing.T) {
+			t.Parallel()
+			f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+			f.StartControllers()
+			f.CreateApp()
+			f.RollOut()
+			f.WaitForCondition("Ready", "True Available")
+			before := f.GetApp().Status
+			f.Check("updatedReplicas after a rollout", e2e.Equal(before.UpdatedReplicas, before.Replicas))
+
+			f.PatchApp(edit)
+
+			f.WaitForCondition("Ready", "False "+reason)
+			f.Settle()
+			f.Check("updatedReplicas", e2e.Equal(f.GetApp().Status.UpdatedReplicas, 0))
+			f.Check("replicas", e2e.Equal(f.GetApp().Status.Replicas, before.Replicas))
+		})
+	}
+}
