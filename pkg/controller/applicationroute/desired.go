@@ -1,10 +1,13 @@
 package applicationroute
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -101,11 +104,16 @@ func desiredListenerSet(route *v1alpha1.ApplicationRoute, gateway cache.ObjectNa
 
 // listenerName returns a unique listener name for hostname. A listener name cannot contain "*", so
 // "*.example.com" becomes "wildcard.example.com", and "example.com" becomes "exact.example.com".
+// If that name would be too long, the result contains a hash of hostname instead.
 func listenerName(hostname string) gatewayv1.SectionName {
+	name := "exact." + hostname
 	if domain, wildcard := strings.CutPrefix(hostname, "*."); wildcard {
-		return gatewayv1.SectionName("wildcard." + domain)
+		name = "wildcard." + domain
 	}
-	return gatewayv1.SectionName("exact." + hostname)
+	if len(name) > validation.DNS1123SubdomainMaxLength {
+		name = fmt.Sprintf("hash.%.16x", sha256.Sum256([]byte(hostname)))
+	}
+	return gatewayv1.SectionName(name)
 }
 
 // formatDuration formats d as a Gateway API duration, which cannot contain fractions. For example,

@@ -1,0 +1,44 @@
+package applicationroute
+
+import (
+	"strings"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/steadwatch/steadwatch/hack/e2e"
+)
+
+func TestReleasedListenerSetSurvivesALaggingWatch(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	f.CreateRoute("web", "tls", "shop")
+	shard := f.StartLaggingShard("")
+	f.WaitForRouteCondition("Ready", "False ServiceMissing")
+	shard.Silence("listenersets")
+
+	release := []byte(`{"metadata": {"ownerReferences": null}}`)
+	_, err := f.GatewayAPI().ListenerSets(f.Namespace).Patch(t.Context(), "web", types.MergePatchType, release, metav1.PatchOptions{})
+	f.Must(err)
+	f.PatchRoute(`{"tlsSecret": null}`)
+	shard.CatchUp()
+
+	shard.ExpectWritesTo("listenersets/web")
+}
+
+func TestLongestHostnamesGetListeners(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	domain := strings.Repeat(strings.Repeat("a", 60)+".", 4) + "com" // 247 characters
+	f.CreateRoute("web", "tls", "shop")
+	f.PatchRoute(e2e.ToJSON(map[string]any{"hostnames": []string{domain, "first." + domain, "other." + domain, "*.any." + domain}}))
+
+	f.StartControllers()
+
+	f.WaitForRouteCondition("Ready", "False ServiceMissing")
+	set, err := f.GatewayAPI().ListenerSets(f.Namespace).Get(t.Context(), "web", metav1.GetOptions{})
+	f.Must(err)
+	f.Check("the number of listeners", e2e.Equal(len(set.Spec.Listeners), 4))
+	f.Check("the longest name without a hash", e2e.Equal(string(set.Spec.Listeners[0].Name), "exact."+domain))
+}
