@@ -4,6 +4,7 @@
 //	migrate           migrating operators on controller-runtime or a generated factory
 //	applicationroute  the ApplicationRoute controller
 //	byhand            the example that keeps client-go's informer, workqueue and leader election
+//	child             package child beside an unconditional apply, with random edits
 //	controller        the queue, its event handlers, and the detection of hot loops
 //	docs              the links of the docs, and the template for a new controller
 //	explain           /debug/explain, the live page and the kubectl plugin
