@@ -59,9 +59,11 @@ func newInformerFor(lw cache.ListerWatcher, config *rest.Config, example runtime
 	}
 	path, rawQuery, _ := strings.Cut(address, "?")
 	query, err := url.ParseQuery(rawQuery)
-	list, isList := apipath.ParseSuffix(path, func(p apipath.Path) bool { return p.Name == "" })
-	isSameCluster := strings.Contains(path, strings.TrimSuffix(config.Host, "/")+"/")
-	if err != nil || !isList || !isSameCluster {
+	// The API path must follow the host directly, because a longer prefix is another cluster.
+	scheme, belowHost, _ := strings.Cut(path, strings.TrimSuffix(config.Host, "/"))
+	list, isAPIPath := apipath.Parse(belowHost)
+	isSameCluster := isAPIPath && strings.HasPrefix(belowHost, "/") && (scheme == "" || strings.HasSuffix(scheme, "://"))
+	if err != nil || !isSameCluster || list.Name != "" {
 		return nil, fmt.Errorf("%s is not the URL of a list at %s", path, config.Host)
 	}
 	o.Namespace, o.LabelSelector, o.FieldSelector = list.Namespace, query.Get("labelSelector"), query.Get("fieldSelector")

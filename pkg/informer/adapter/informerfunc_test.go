@@ -8,9 +8,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes/scheme"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
@@ -76,5 +78,22 @@ func checkInformerLike(t *testing.T, config *rest.Config, resource schema.GroupV
 	}
 	if _, err := newInformerFor(lw, &rest.Config{Host: "https://another.cluster"}, &testapi.Widget{}, informer.Options{}); err == nil {
 		t.Errorf("%s over %s: got an informer for the config of another cluster, want an error", config.Host, config.NextProtos)
+	}
+}
+
+func TestClusterBelowAPathIsAnotherCluster(t *testing.T) {
+	const hub = "https://127.0.0.1:1"
+	for _, c := range []struct{ configured, cached string }{
+		{hub, hub + "/clusters/member"},
+		{hub, hub + "/apis/example.com/v1/clusters/member/proxy"},
+		{hub + "/clusters/member", hub + "/clusters/member2"},
+		{hub + "/clusters/member", hub + "/clusters/member"},
+	} {
+		client := coreclient.NewForConfigOrDie(&rest.Config{Host: c.cached}).RESTClient()
+		lw := cache.NewListWatchFromClient(client, "pods", "", fields.Everything())
+		i := NewInformerFunc(&rest.Config{Host: c.configured}, informer.Options{})(lw, &corev1.Pod{}, 0, nil)
+		if _, isOurs := i.(*informer.Informer); isOurs != (c.configured == c.cached) {
+			t.Errorf("%+v: got a %T, want our informer only for the same cluster", c, i)
+		}
 	}
 }
