@@ -3,8 +3,10 @@ package controller
 import (
 	"context"
 	"errors"
+	"math"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -133,5 +135,35 @@ func TestLoggedErrorIsBoundedAndEscaped(t *testing.T) {
 	}
 	if !strings.Contains(got, "second") {
 		t.Errorf("logged %.300q, want the second line of the error too", got)
+	}
+}
+
+func TestLargestTimeoutMeansNoTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue("", Options{Workers: 1, ReconcileTimeout: math.MaxInt64})
+		q.Add(cache.ObjectName{Name: "a"})
+		q.Add(cache.ObjectName{Name: "b"})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		var started atomic.Int32
+		err := q.Run(ctx, func(context.Context, cache.ObjectName) (Result, error) {
+			started.Add(1)
+			<-ctx.Done()
+			return Result{}, nil
+		})
+		if got := started.Load(); got != 1 || err != nil {
+			t.Errorf("got %d concurrent reconciles and the error %v, want 1 and no error", got, err)
+		}
+	})
+}
+
+func TestAddAfterShutDownKeepsNothing(t *testing.T) {
+	q, key := NewQueue("", Options{}), cache.ObjectName{Name: "a"}
+	q.ShutDown()
+	q.Add(key)
+	q.AddAfter(key, time.Second)
+	q.AddRateLimited(key)
+	if entries, requeues := q.Entries(), q.NumRequeues(key); len(entries) > 0 || requeues > 0 {
+		t.Errorf("got the entries %v and %d requeues, want none", entries, requeues)
 	}
 }
