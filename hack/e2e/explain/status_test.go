@@ -3,6 +3,7 @@ package explain
 import (
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -40,7 +41,8 @@ func TestStatusAndExplainOfANode(t *testing.T) {
 	queue := controller.NewQueue("node", controller.Options{})
 	defer queue.ShutDown()
 	server := httptest.NewServer(explainHandler(f, nil,
-		explain.Controller{Resource: nodes.Resource(), Queue: queue, Informers: []*informer.Informer{nodes}}))
+		explain.Controller{Resource: nodes.Resource(), Queue: queue, Informers: []*informer.Informer{nodes},
+			NeedsReconcile: func(metav1.Object) (bool, time.Time) { return false, time.Now() }}))
 	defer server.Close()
 	explanation := server.URL + "/debug/explain?key=" + f.Namespace
 

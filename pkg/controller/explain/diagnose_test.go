@@ -14,6 +14,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/stall"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -37,9 +38,10 @@ func checkDiagnosis(t *testing.T, got, want diagnosis) {
 func diagnoseWebApp(app *v1alpha1.WebApp, entry controller.Entry) diagnosis {
 	key := cache.MetaObjectToName(app)
 	s := &snapshot{
-		resource: "webapps",
-		watches:  []watchStatus{{Status: informer.Status{Resource: "webapps", Namespace: app.Namespace}, affects: allNamespaces}},
-		entries:  map[cache.ObjectName]controller.Entry{key: entry},
+		resource:       "webapps",
+		watches:        []watchStatus{{Status: informer.Status{Resource: "webapps", Namespace: app.Namespace}, affects: allNamespaces}},
+		entries:        map[cache.ObjectName]controller.Entry{key: entry},
+		needsReconcile: func(metav1.Object) (bool, time.Time) { return false, time.Now() },
 	}
 	return s.diagnose(key, app, diagnosis{}).sanitized()
 }
@@ -101,9 +103,10 @@ func TestDiagnoseStatus(t *testing.T) {
 			want:  diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing},
 		},
 		{
-			name: "Ready for an older generation",
-			app:  webApp("web", outdated),
-			want: diagnosis{Verdict: progressing, Stage: atQueue, Why: notReported, Do: doWait},
+			name:  "Ready for an older generation",
+			app:   webApp("web", outdated),
+			entry: controller.Entry{State: controller.Queued},
+			want:  diagnosis{Verdict: progressing, Stage: atQueue, Why: notReported, Do: doWait},
 		},
 		{
 			name: "Ready without observedGeneration",
@@ -320,3 +323,32 @@ func pod(name string, status corev1.PodStatus) corev1.Pod {
 }
 
 func allNamespaces(string) bool { return true }
+
+func TestConvergedAndProgressingNeedEvidence(t *testing.T) {
+	needs := func(reconcile bool, since time.Duration) func(metav1.Object) (bool, time.Time) {
+		return func(metav1.Object) (bool, time.Time) { return reconcile, time.Now().Add(-since) }
+	}
+	for name, test := range map[string]struct {
+		needsReconcile func(metav1.Object) (bool, time.Time)
+		state          controller.State
+		observed       int64
+		want           verdict
+	}{
+		"reconciled":                       {needsReconcile: needs(false, 0), want: converged},
+		"not reconciled, but queued":       {needsReconcile: needs(true, time.Hour), state: controller.Queued, observed: 2, want: progressing},
+		"not reconciled for a moment":      {needsReconcile: needs(true, 0), observed: 2, want: unknown},
+		"not reconciled for long":          {needsReconcile: needs(true, time.Hour), observed: 2, want: broken},
+		"an old status, nothing pending":   {needsReconcile: needs(false, 0), observed: 1, want: unknown},
+		"no manager, but a current status": {observed: 2, want: converged},
+		"no manager and no status":         {want: unknown},
+	} {
+		app := webApp("web")
+		app.Generation, app.Status.ObservedGeneration = 2, test.observed
+		key := cache.ObjectName{Name: "web"}
+		s := &snapshot{needsReconcile: test.needsReconcile, entries: map[cache.ObjectName]controller.Entry{key: {State: test.state}}}
+		s.queue = stall.NewQueueState(time.Now(), time.Minute, nil, nil)
+		if got := s.diagnose(key, app, diagnosis{}); got.Verdict != test.want {
+			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Why, test.want)
+		}
+	}
+}

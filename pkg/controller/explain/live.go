@@ -27,6 +27,24 @@ const (
 	catchUpTimeout = 2 * time.Second
 )
 
+// queryLiveInTime calls queryLive, but gives up on a request that ignores its timeout. A hanging
+// credential plugin causes that.
+func (v *controllerView) queryLiveInTime(ctx context.Context, key cache.ObjectName) (diagnosis, error) {
+	var d diagnosis
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		d, err = v.queryLive(ctx, key)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return d, err
+	case <-time.After(liveTimeout + time.Second):
+		return diagnosis{}, v.describeGetError(context.DeadlineExceeded)
+	}
+}
+
 // queryLive reads an object from the API server to find problems that the cache cannot show. It
 // checks whether the informer's selectors exclude the object, whether the cache missed a change,
 // and whether the object's pods have problems. It returns the zero diagnosis if it finds nothing.

@@ -91,6 +91,7 @@ func (s *clusterSet) unregister(c *cluster) {
 	if c.shutdownErr = shutDown(c.factory); c.shutdownErr != nil {
 		s.state.logger.Error(c.shutdownErr, "Informers did not stop in time, removing the cluster anyway", "cluster", c.name)
 	}
+	c.isRemoved.Store(true)
 	c.dialer.CloseAll()
 	s.registry.remove(c.registration)
 }

@@ -2,15 +2,28 @@ package manager
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/http/httptrace"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
@@ -112,4 +125,74 @@ func TestSilentWatchOfTheCanaryIsReopened(t *testing.T) {
 			t.Errorf("got the latest write observed %v ago, want the one that was made while the watch was silent", got)
 		}
 	})
+}
+
+func TestDrainingReconcileReachesItsCluster(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch {
+		case r.URL.Query().Has("watch"):
+			<-r.Context().Done()
+		case r.Method == http.MethodGet:
+			fmt.Fprint(w, `{"metadata": {"resourceVersion": "1"}, "items": [{"metadata": {"name": "worker"}}]}`)
+		default:
+			fmt.Fprint(w, `{"apiVersion": "v1", "kind": "ConfigMap"}`)
+		}
+	}))
+	defer server.Close()
+	config := &rest.Config{Host: server.URL}
+	m, err := New(&Options{Name: "test", Config: config, DisableLeaderElection: true, DisableCanary: true})
+	checkError(t, "New", err, "")
+	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	defer stop()
+	west, err := m.AddCluster(ctx, "west", config)
+	checkError(t, "AddCluster", err, "")
+	client := coreclient.NewForConfigOrDie(west.ClientConfig())
+	err = m.Add(ctx, "node", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc) {
+		nodes := shared.ClusterWide[*corev1.Node](s.In(west), corev1.SchemeGroupVersion.WithResource("nodes"), informer.Options{})
+		nodes.AddEventHandler(q.EnqueueSelf())
+		return nodes, func(ctx context.Context, _ cache.ObjectName) (controller.Result, error) {
+			stop()
+			_, err := client.ConfigMaps("a").Create(ctx, &corev1.ConfigMap{}, metav1.CreateOptions{})
+			checkError(t, "a write during the graceful shutdown", err, "")
+			return controller.Result{}, nil
+		}
+	})
+	checkError(t, "Add", err, "")
+	checkError(t, "Run", m.Run(ctx), "")
+}
+
+func TestLeaseErrorClosesOnlyTheConnectionOfTheManager(t *testing.T) {
+	endLogs := make(chan struct{})
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "/leases") {
+			http.Error(w, "etcdserver: leader changed", http.StatusInternalServerError)
+			return
+		}
+		w.(http.Flusher).Flush()
+		<-endLogs
+	}))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	config := &rest.Config{Host: server.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}
+	m, err := New(&Options{Name: "test", Config: config, LeaderElectionNamespace: "system"})
+	checkError(t, "New", err, "")
+	openLogs := func(config *rest.Config) io.Reader {
+		logs, err := coreclient.NewForConfigOrDie(config).Pods("a").GetLogs("b", &corev1.PodLogOptions{}).Stream(t.Context())
+		checkError(t, "open the logs", err, "")
+		return logs
+	}
+	ofHost, ofManager := openLogs(config), openLogs(m.Config)
+
+	var running sync.WaitGroup
+	running.Go(func() { checkError(t, "Run", m.Run(t.Context()), "") })
+	t.Cleanup(running.Wait)
+
+	if _, err := io.ReadAll(ofManager); err == nil || errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("a client that is built from m.Config: got the error %v, want a closed connection", err)
+	}
+	close(endLogs)
+	_, err = io.ReadAll(ofHost)
+	checkError(t, "a client of the host program", err, "")
 }

@@ -12,7 +12,7 @@ import (
 // the metrics on :8080 and the debug endpoints on 127.0.0.1:8082.
 func NewOptions(name string, flags *flag.FlagSet) *Options {
 	o := &Options{Name: name, HandleSignals: true}
-	o.setDefaults()
+	o = o.withDefaults()
 	o.bindClusterFlags(flags)
 	o.bindLeaseFlags(flags)
 	o.bindQueueFlags(flags)

@@ -15,13 +15,15 @@ import (
 // returns an error only if the options or the kubeconfig are invalid.
 func New(options *Options) (*Manager, error) {
 	// All parts of the Manager share this copy of the options, and do not modify it.
-	o := new(*options)
-	o.setDefaults()
+	o := options.withDefaults()
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
 	config, err := o.loadConfig()
 	if err != nil {
+		return nil, err
+	}
+	if err := useOwnTransport(config); err != nil {
 		return nil, err
 	}
 	m := &Manager{options: o, state: newProcessState(), events: &eventSender{}}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
@@ -34,14 +35,14 @@ func TestDefaultOptions(t *testing.T) {
 		MetricsAddress:       ":8080",
 		DebugAddress:         "127.0.0.1:8082",
 	}
-	if diff := cmp.Diff(want, parseOptions(t)); diff != "" {
+	if diff := cmp.Diff(want, parseOptions(t), cmpopts.IgnoreUnexported(Options{})); diff != "" {
 		t.Errorf("options (-want +got):\n%s", diff)
 	}
 }
 
 func TestNamespacesFlagSkipsEmptyItems(t *testing.T) {
 	got := parseOptions(t, "--namespaces=prod,,test,").Namespaces
-	if diff := cmp.Diff([]string{"prod", "test"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"prod", "test"}, got, cmpopts.IgnoreUnexported(Options{})); diff != "" {
 		t.Errorf("namespaces (-want +got):\n%s", diff)
 	}
 }
@@ -88,7 +89,7 @@ func TestQueueFlagsApplyWhereAControllerHasNoSetting(t *testing.T) {
 	got := o.QueueOptions(controller.Options{Shares: map[controller.Priority]int{controller.Normal: 2}})
 
 	want := map[controller.Priority]int{controller.High: 7, controller.Normal: 2, controller.Low: 5}
-	if diff := cmp.Diff(want, got.Shares); diff != "" {
+	if diff := cmp.Diff(want, got.Shares, cmpopts.IgnoreUnexported(Options{})); diff != "" {
 		t.Errorf("shares (-want +got):\n%s", diff)
 	}
 	if delay := got.RateLimiter.When(cache.ObjectName{}); delay < 5*time.Second || delay > 10*time.Second {
@@ -161,12 +162,20 @@ func TestLoadConfig(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if diff := cmp.Diff(test.want, result{config.Host, config.UserAgent, o.LeaderElectionNamespace}); diff != "" {
+			if diff := cmp.Diff(test.want, result{config.Host, config.UserAgent, o.LeaderElectionNamespace}, cmpopts.IgnoreUnexported(Options{})); diff != "" {
 				t.Errorf("config (-want +got):\n%s", diff)
 			}
 			if config == test.config {
 				t.Error("got the caller's Config, want a copy")
 			}
 		})
+	}
+}
+
+func TestOptionsWithOnlyANameAreValid(t *testing.T) {
+	o := &Options{Name: "test"}
+	checkError(t, "Validate", o.Validate(), "")
+	if got := o.QueueOptions(controller.Options{}).RateLimiter.When(cache.ObjectName{}); got == 0 {
+		t.Error("QueueOptions: got a backoff of 0")
 	}
 }

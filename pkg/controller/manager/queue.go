@@ -11,10 +11,8 @@ import (
 // QueueOptions returns a copy of a controller's own options, with the unset fields filled in from
 // o. Manager.Add calls it for every controller. If own.RateLimiter is nil, the controller gets
 // exponential backoff from o.RetryBaseDelay up to o.RetryMaxDelay.
-//
-// QueueOptions does not apply the defaults of o. Call it only on Options that NewOptions returned,
-// or set all queue settings in o yourself.
 func (o *Options) QueueOptions(own controller.Options) controller.Options {
+	o = o.withDefaults()
 	own.Workers = cmp.Or(own.Workers, o.Workers)
 	own.ReconcileTimeout = cmp.Or(own.ReconcileTimeout, o.ReconcileTimeout)
 	if own.RateLimiter == nil {

@@ -57,7 +57,7 @@ func (s *serverSet) start() (stop func()) {
 }
 
 func (s *serverSet) serve(server *http.Server, listener net.Listener) {
-	server.ReadHeaderTimeout = 10 * time.Second
+	server.ReadHeaderTimeout, server.IdleTimeout = 10*time.Second, 90*time.Second
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		s.fail(fmt.Errorf("serve %s: %w", server.Addr, err))
 	}

@@ -17,8 +17,9 @@ import (
 const minWatchIdleTimeout = 3 * time.Second
 
 // Validate returns an error if an option is invalid. The error names the corresponding flag.
-// Validate does not apply defaults, so New sets the defaults before it calls Validate.
+// It accepts the same options as New.
 func (o *Options) Validate() error {
+	o = o.withDefaults()
 	for _, namespace := range o.Namespaces {
 		if !isDNSLabel(namespace) {
 			return fmt.Errorf("--namespaces: %q is not the name of a namespace", namespace)

@@ -27,6 +27,7 @@ type Controller struct {
 	// convergence is a vector without labels, so that it exports no series until the first value is
 	// observed.
 	convergence *prometheus.HistogramVec
+	stalled     *prometheus.GaugeVec
 }
 
 // NewController returns the metrics for a controller. name is the value of their "controller"
@@ -53,11 +54,21 @@ func NewController(name string) *Controller {
 			ConstLabels: labels,
 			Buckets:     []float64{.25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800, 3600},
 		}, nil),
+		stalled: factory.NewGaugeVec(prometheus.GaugeOpts{
+			Name:        "steadwatch_stalled_objects",
+			Help:        "Number of objects whose latest change is ignored, by the stage that it has reached. Only the leader reports it.",
+			ConstLabels: labels,
+		}, []string{"stage"}),
 	}
 }
 
 // Collect sends the current values of the controller's metrics to samples.
 func (c *Controller) Collect(samples chan<- prometheus.Metric) { c.registry.Collect(samples) }
+
+// SetStalled sets the number of objects whose changes are stuck at the given stage.
+func (c *Controller) SetStalled(stage string, count int) {
+	c.stalled.WithLabelValues(stage).Set(float64(count))
+}
 
 // recordReconcile records how long a reconcile took and how long its key waited in the queue.
 func (c *Controller) recordReconcile(outcome controller.Outcome) {

@@ -15,16 +15,21 @@ func CollectQueue(samples chan<- prometheus.Metric, queue *controller.Queue) {
 }
 
 func collectFailing(samples chan<- prometheus.Metric, queue *controller.Queue) {
-	var failing int
+	var failing, retrying int
 	var longest time.Duration
 	for _, e := range queue.Entries() {
 		if e.Last.ConsecutiveFailures > 0 {
 			failing++
 			longest = max(longest, time.Since(e.Last.FailingSince))
+			if e.Last.Result != controller.ResultTerminal && e.Last.Result != controller.ResultBlocked {
+				retrying++
+			}
 		}
 	}
 	labels := prometheus.Labels{"controller": queue.Name}
 	samples <- gauge("steadwatch_failing_objects", "Number of objects whose latest reconcile failed.", labels, float64(failing))
+	samples <- gauge("steadwatch_retrying_objects", "Number of failing objects whose error is neither terminal, Invalid nor AlreadyExists.",
+		labels, float64(retrying))
 	samples <- gauge("steadwatch_failing_longest_seconds", "The longest time for which any object has been failing to reconcile.",
 		labels, longest.Seconds())
 }

@@ -1,0 +1,117 @@
+// Package stall finds the changes that a controller ignores. The manager's gauge and log, explain
+// and the live page all use [Check], so they apply the same rule:
+//
+// Every spec that a watch delivers is reconciled and shows in the status, or waits in a queue that
+// moves.
+//
+// The rule compares the two ends of the pipeline, so it does not depend on how the stages between
+// them fail. A finding is only reported, and changes nothing in the queue. docs/operate.md lists
+// what the rule cannot detect.
+package stall
+
+import (
+	"slices"
+	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+)
+
+const (
+	// stallAfter is how long a change can go without a reconcile, or without a status update, while
+	// the queue is not working on it.
+	stallAfter = 5 * time.Minute
+	// overdueAfter is added to the reconcile timeout. It is long enough for a worker to give up on
+	// a hanging reconcile and to finish another key.
+	overdueAfter = time.Minute
+)
+
+// Stage is the last stage of the pipeline that a change has reached.
+type Stage string
+
+// The stages, in the order in which a change passes them.
+const (
+	Cache  Stage = "cache"
+	Queue  Stage = "queue"
+	Worker Stage = "worker"
+	Status Stage = "status"
+)
+
+// Stages lists all stages.
+var Stages = []Stage{Cache, Queue, Worker, Status}
+
+// Describe says what has happened to an object whose change is stuck at s, and what to do about it.
+func (s Stage) Describe() (why, advice string) {
+	const findTheHang = "The controller's log shows where reconciles are blocked. Save the log, then restart the controller."
+	switch s {
+	case Cache:
+		return "its latest change is cached, but no event handler has enqueued it",
+			"Add the handler EnqueueSelf to the primary informer. To skip objects on purpose, give the informer a selector, " +
+				"or return early from the reconcile. If the keys are not the names of these objects, return a nil Primary."
+	case Queue:
+		return "it is queued, but no worker finishes a reconcile", findTheHang
+	case Worker:
+		return "its reconcile ignores the deadline", findTheHang
+	}
+	return "its status describes an older generation, and no reconcile is pending",
+		"Write the observed generation in every reconcile. A reconcile that waits on purpose must return RequeueAfter and a Reason. " +
+			"If another controller writes the status, check that controller."
+}
+
+// QueueState describes a whole queue at one point in time.
+type QueueState struct {
+	now     time.Time
+	timeout time.Duration
+	// isBlocked is true if a reconcile hangs, and no reconcile has ended within the timeout.
+	isBlocked bool
+}
+
+// NewQueueState summarizes a queue's reconcile timeout, Entries and Recent outcomes.
+func NewQueueState(now time.Time, timeout time.Duration, entries []controller.Entry, recent []controller.Outcome) QueueState {
+	q := QueueState{now: now, timeout: timeout}
+	hasEndedRecently := func(o controller.Outcome) bool { return !q.isOverdue(o.StartTime.Add(o.Duration)) }
+	q.isBlocked = slices.ContainsFunc(entries, q.isHanging) && !slices.ContainsFunc(recent, hasEndedRecently)
+	return q
+}
+
+func (q QueueState) isOverdue(since time.Time) bool { return q.now.Sub(since)-overdueAfter > q.timeout }
+
+func (q QueueState) isHanging(e controller.Entry) bool {
+	return e.State == controller.Processing && q.isOverdue(e.Since)
+}
+
+// Object describes how far the latest spec of an object has come. The zero value describes an
+// object that needs nothing, or a key without an object.
+type Object struct {
+	// NeedsReconcile is true if no reconcile of the latest spec has returned.
+	NeedsReconcile bool
+	// HasOutdatedStatus is true if the status describes an older generation.
+	HasOutdatedStatus bool
+	// Since is when the spec was first reconciled. If NeedsReconcile is true, Since is when that
+	// was first noticed.
+	Since time.Time
+}
+
+// Check returns the stage at which the latest change to an object has stopped. It returns "" if the
+// change has taken effect or is on its way. isStalled reports whether the change has been at that
+// stage for long enough to raise an alarm. e is the object's entry in the queue, or the zero value.
+func Check(q QueueState, e controller.Entry, o Object) (_ Stage, isStalled bool) {
+	switch {
+	case q.isHanging(e):
+		return Worker, true
+	case e.State == controller.Queued && q.isBlocked && q.isOverdue(e.Since):
+		return Queue, true
+	case e.State == controller.Queued, e.State == controller.Processing:
+		return "", false
+	case o.NeedsReconcile && e.State == controller.Delayed && e.Due.Sub(q.now) <= time.Second:
+		// The manager requeues a key every second while the key's caches have not synced.
+		return "", false
+	case o.NeedsReconcile && e.Last.Result != controller.ResultPanic:
+		return Cache, q.now.Sub(o.Since) > stallAfter
+	case e.Last.ConsecutiveFailures > 0, e.Last.Reason != "":
+		// A failure has its own alert. A reconcile with a Reason has said what it waits for.
+		return "", false
+	case o.HasOutdatedStatus:
+		return Status, q.now.Sub(o.Since) > stallAfter
+	}
+	return "", false
+}
