@@ -136,7 +136,8 @@ func (r *trial) measure(injected fault) {
 	r.WaitForNewLeader("")
 	running.Go(func() { r.change(ctx) })
 	running.Go(func() { r.observe(ctx) })
-	time.Sleep(time.Minute)
+	// The canary writes once a minute. The worst time for a fault is just after that write.
+	time.Sleep(time.Minute + 2*time.Second)
 	injected.begin(r)
 	running.Wait()
 	for _, since := range r.changes {
