@@ -17,8 +17,8 @@ const (
 	// Idle means that no reconcile is scheduled, for example after a terminal error. The key waits
 	// for the next event.
 	Idle State = "Idle"
-	// Delayed means that the key waits for its backoff, its RequeueAfter or the delay that slows
-	// down a hot loop.
+	// Delayed means that the key waits for its backoff, its RequeueAfter, the end of a batch, or
+	// the delay that slows down a hot loop.
 	Delayed State = "Delayed"
 	// Queued means that the key waits for a free worker.
 	Queued State = "Queued"
@@ -39,6 +39,8 @@ type Entry struct {
 	Priority Priority
 	// Last is the outcome of the key's most recent reconcile.
 	Last Outcome
+
+	isBatched bool // Due is the end of a batch
 }
 
 // Describe returns a short phrase that says what the key is doing or waiting for, such as "requeued
@@ -46,6 +48,8 @@ type Entry struct {
 func (e Entry) Describe() string {
 	since, until := time.Since(e.Since).Round(time.Second), time.Until(e.Due).Round(time.Second)
 	switch {
+	case e.isBatched:
+		return fmt.Sprintf("batching events for another %s, or until an event that cannot wait", until)
 	case e.State == Delayed && e.Last.Loop != nil:
 		return fmt.Sprintf("requeued in %s, or on the next event that is not part of its hot loop", until)
 	case e.State == Delayed && e.Last.RetryAfter > 0:

@@ -74,6 +74,8 @@ type Detector struct {
 	history history
 	// triggeredBy is the highest eventKind among the events that trigger the next reconcile.
 	triggeredBy eventKind
+	// isUrgent is true if one of those events is not batched.
+	isUrgent bool
 	// pendingIterations lists the reconciles for which mayBeIteration returned true, oldest first.
 	// Such a reconcile is counted as an iteration when the event for one of its writes arrives.
 	pendingIterations []writtenVersions
@@ -116,6 +118,7 @@ func (d *Detector) Observe(e Event) (enqueues bool) {
 		return false
 	default:
 		d.noteNewWork()
+		return e.BatchPeriod == 0
 	}
 	return d.needsReconcile()
 }
@@ -137,7 +140,7 @@ func (d *Detector) End(r Reconcile) (enqueues bool) {
 	}
 
 	events := d.buffered
-	d.isReconciling, d.buffered, d.triggeredBy = false, nil, noEvent
+	d.isReconciling, d.buffered, d.triggeredBy, d.isUrgent = false, nil, noEvent, false
 	for _, e := range events {
 		d.handle(e)
 	}
@@ -180,7 +183,7 @@ func (d *Detector) advanceState(r Reconcile) {
 // write does not count if a retry or requeue was due anyway, unless the reconcile failed.
 func (d *Detector) mayBeIteration(r Reconcile) bool {
 	switch {
-	case r.isSlow():
+	case r.isSlow(), !d.isUrgent:
 		return false
 	case d.triggeredBy == revert:
 		return true
@@ -193,6 +196,7 @@ func (d *Detector) mayBeIteration(r Reconcile) bool {
 // handle classifies an event and updates the count of loop iterations. The event for the key's own
 // write can increment the count, and an unrelated event resets the count.
 func (d *Detector) handle(e Event) {
+	d.isUrgent = d.isUrgent || e.BatchPeriod == 0
 	kind, precedingRevert := d.history.classify(e)
 	if kind == newWork {
 		d.noteNewWork()
@@ -243,10 +247,10 @@ func (d *Detector) setCause(echo Event, isOwnWrite bool) {
 // needsReconcile reports whether the key should be enqueued now because of the events since its
 // previous reconcile. It returns false if those events are being held back to slow down a hot loop.
 func (d *Detector) needsReconcile() bool {
-	switch d.triggeredBy {
-	case noEvent:
+	switch {
+	case !d.isUrgent:
 		return false
-	case newWork:
+	case d.triggeredBy == newWork:
 		return true
 	}
 	echoesWait := d.state == delayed || d.state == probing && len(d.pendingIterations) > 0

@@ -20,6 +20,7 @@ import (
 //	run:new       the reconcile creates an object with a new name
 //	run:delete    the reconcile deletes the object
 //	echo          the event for the latest write arrives
+//	batched       that event arrives, and is batched
 //	set:FIELD     another client changes a field of the object
 //	delete        another client deletes the object
 //	other         an event for another object arrives
@@ -39,6 +40,9 @@ func play(script string) *player {
 		p.now = p.now.Add(10 * time.Millisecond)
 		switch verb, field, _ := strings.Cut(word, ":"); verb {
 		case "echo":
+			p.observe(p.echo)
+		case "batched":
+			p.echo.BatchPeriod = time.Millisecond
 			p.observe(p.echo)
 		case "set":
 			p.observe(p.change(field))
@@ -118,6 +122,7 @@ func TestWhatIsSuspected(t *testing.T) {
 		{"each write triggers the next", "run:a echo", "own write"},
 		{"each write triggers the next, and the reconcile fails", "fail:a echo", "own write"},
 		{"each spec triggers the next, and gets a status", "run:spec echo set:status", "own write"},
+		{"each write triggers the next after a batch", "run:a batched", "none"},
 		{"a loop waits long for a worker", "queued:a echo", "own write"},
 		{"two handlers deliver each event of a loop", "run:a echo echo", "own write"},
 		{"another writer sets the field back", "run:a echo run set:a", "revert"},

@@ -18,6 +18,9 @@ type Event struct {
 	// false for the object.
 	Fields  []string
 	Trigger any
+	// BatchPeriod is how long the event may wait, or 0. An event that waits never enqueues the key
+	// through the Detector, and never starts an iteration.
+	BatchPeriod time.Duration
 }
 
 // Write describes a successful create, update or patch.

@@ -102,8 +102,8 @@ func Check(q QueueState, e controller.Entry, o Object) (_ Stage, isStalled bool)
 		return Queue, true
 	case e.State == controller.Queued, e.State == controller.Processing:
 		return "", false
-	case o.NeedsReconcile && e.State == controller.Delayed && e.Due.Sub(q.now) <= time.Second:
-		// The manager requeues a key every second while the key's caches have not synced.
+	case o.NeedsReconcile && e.State == controller.Delayed && e.Due.Sub(q.now) <= stallAfter:
+		// The change is batched, or a requeue will soon pick it up.
 		return "", false
 	case o.NeedsReconcile && e.Last.Result != controller.ResultPanic:
 		return Cache, q.now.Sub(o.Since) > stallAfter

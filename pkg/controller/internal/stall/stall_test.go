@@ -34,7 +34,7 @@ func TestCheck(t *testing.T) {
 		"not enqueued yet":                {object: Object{NeedsReconcile: true, Since: ago(4)}, want: Cache},
 		"never enqueued":                  {object: ignored, want: Cache, wantStalled: true},
 		"only an earlier spec is retried": {entry: after(failure), object: ignored, want: Cache, wantStalled: true},
-		"the caches have just synced":     {entry: controller.Entry{State: controller.Delayed, Due: now.Add(time.Second)}, object: ignored},
+		"a batched change":                {entry: controller.Entry{State: controller.Delayed, Due: now.Add(stallAfter)}, object: ignored},
 		"a panic":                         {entry: after(controller.Outcome{Result: controller.ResultPanic}), object: ignored},
 		"the workers have just started":   {entry: queued, object: ignored},
 		"a backlog beside a hanging key":  {entry: queued, other: hanging, lastEnd: ago(15), object: ignored},
