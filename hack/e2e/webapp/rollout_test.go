@@ -2,11 +2,14 @@ package webapp
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
@@ -69,4 +72,36 @@ func checkRolloutUnderFullQuota(f *e2e.Fixture) {
 	f.PatchApp(`{"progressDeadlineSeconds": 1}`)
 	f.Check("the message", e2e.Contains(f.WaitForCondition("Ready", "False ProgressDeadlineExceeded"), "exceeded quota: small"))
 	expectKstatus(f, kstatus.FailedStatus)
+}
+
+// The test does not measure time. Right after an event, a key that waits for the period is still visible in the queue.
+func TestReadyDoesNotWaitForTheBatchOfProgress(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	f.StartControllers()
+	f.CreateApp()
+	f.WaitForCondition("Ready", "False RollingOut")
+	isBatching := func() bool {
+		entries := f.Controllers.Apps.Queue.Entries()
+		return len(entries) > 0 && strings.HasPrefix(entries[0].Describe(), "batching")
+	}
+	replicas := 0
+	poll.Eventually(t, "a batch", func() error {
+		replicas++
+		f.PatchDeployment(types.MergePatchType, fmt.Sprintf(`{"status": {"observedGeneration": 1, "replicas": %d}}`, replicas), "status")
+		return e2e.Equal(isBatching(), true)
+	})
+	poll.Eventually(t, "the last progress", func() error { return e2e.Equal(int(f.GetApp().Status.Replicas), replicas) })
+	waitWithoutBatch := func(wantReady bool) {
+		poll.Eventually(t, "the Ready condition", func() error {
+			f.Must(e2e.Equal(isBatching(), false))
+			return e2e.Equal(meta.IsStatusConditionTrue(f.GetApp().Status.Conditions, "Ready"), wantReady)
+		})
+	}
+	f.Settle()
+
+	f.RollOut()
+	waitWithoutBatch(true)
+	f.PatchDeployment(types.MergePatchType, `{"status": {"availableReplicas": 0}}`, "status")
+	waitWithoutBatch(false)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -186,6 +187,9 @@ func desiredService(app *v1alpha1.WebApp) (*corev1ac.ServiceApplyConfiguration, 
 // convert copies a value of an API type into the corresponding apply configuration. It marshals and
 // unmarshals the value, because both types have the same JSON form.
 func convert(from, to any) error {
+	if reflect.ValueOf(from).IsZero() {
+		return nil
+	}
 	data, err := json.Marshal(from)
 	if err != nil {
 		return err
