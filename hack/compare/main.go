@@ -4,8 +4,8 @@
 //	make compare                                       # all parts
 //	make compare ARGS="-webapps 200 -rounds 1 job"     # flags, then the parts to run
 //
-// The parts are job, growth, informer and shards. In each round, every contender (an implementation
-// that is measured) runs once as a new process. Each measurement is logged to stderr. Markdown
+// The parts are lifecycle, job, growth, informer and shards. In each round, every contender (an
+// implementation that is measured) runs once as a new process. Each measurement is logged to stderr. Markdown
 // tables go to stdout. They show the median and the range over all rounds, for each figure and for
 // the ratio of Steadwatch to each other contender. docs/performance.md explains the figures.
 //
@@ -19,8 +19,8 @@
 // # Limits
 //
 // The clients, kube-apiserver and etcd share one machine, and etcd does not fsync. The clients are
-// administrators, so they are exempt from API Priority and Fairness. No Deployment controller runs,
-// so children never report a status.
+// administrators, so they are exempt from API Priority and Fairness. A Deployment controller runs
+// only in the part lifecycle.
 package main
 
 import (
@@ -41,15 +41,18 @@ import (
 const ours = "steadwatch"
 
 var (
-	rounds     = flag.Int("rounds", 3, "job, informer, shards: how often to measure each contender")
-	contenders = flag.String("contenders", "", "job, growth: any of steadwatch,update,apply (default: all; growth omits apply)")
-	profiles   = flag.String("profiles", "", "job, growth: directory for profiles of steadwatch; distorts the results")
-	webApps    = flag.Int("webapps", 2000, "job: number of WebApps, half of which share one ConfigMap")
-	idle       = flag.Duration("idle", 5*time.Second, "job: length of the idle phase")
-	sizes      = flag.String("sizes", "1000,3000,10000", "growth: numbers of WebApps")
-	plotFile   = flag.String("plot", "docs/growth.svg", "growth: the .svg or .png file to write")
-	objects    = flag.Int("objects", 20000, "informer: number of Pods, and of custom resources")
-	shardSize  = flag.Int("shard-size", 120, "shards: number of objects in each of the three shards")
+	rounds       = flag.Int("rounds", 3, "all but growth: how often to measure each contender")
+	contenders   = flag.String("contenders", "", "job, growth: any of steadwatch,update,apply (default: all; growth omits apply)")
+	profiles     = flag.String("profiles", "", "job, growth: directory for profiles of steadwatch; distorts the results")
+	applications = flag.Int("applications", 15, "lifecycle: number of applications")
+	atOnce       = flag.Int("at-once", 3, "lifecycle: how many applications change at the same time")
+	podDelays    = flag.String("pod-delays", "0s,3s", "lifecycle: how long pods take to start")
+	webApps      = flag.Int("webapps", 2000, "job: number of WebApps, half of which share one ConfigMap")
+	idle         = flag.Duration("idle", 5*time.Second, "job: length of the idle phase")
+	sizes        = flag.String("sizes", "1000,3000,10000", "growth: numbers of WebApps")
+	plotFile     = flag.String("plot", "docs/growth.svg", "growth: the .svg or .png file to write")
+	objects      = flag.Int("objects", 20000, "informer: number of Pods, and of custom resources")
+	shardSize    = flag.Int("shard-size", 120, "shards: number of objects in each of the three shards")
 
 	ctx = context.Background()
 )
@@ -68,13 +71,15 @@ func main() {
 
 // runParts runs the named parts of the comparison, or all of them if there are no names.
 func runParts(names []string) {
-	parts := map[string]func(){"job": compareJob, "growth": compareGrowth, "informer": compareInformers, "shards": compareShards}
+	parts := map[string]func(){
+		"lifecycle": compareLifecycle, "job": compareJob, "growth": compareGrowth, "informer": compareInformers, "shards": compareShards,
+	}
 	if len(names) == 0 {
-		names = []string{"job", "growth", "informer", "shards"}
+		names = []string{"lifecycle", "job", "growth", "informer", "shards"}
 	}
 	for _, name := range names {
 		if parts[name] == nil {
-			log.Fatalf("unknown part %q: want flags first, then job, growth, informer or shards", name)
+			log.Fatalf("unknown part %q: want flags first, then lifecycle, job, growth, informer or shards", name)
 		}
 	}
 	describeServers()
@@ -91,9 +96,11 @@ type cluster struct {
 	client *versioned.Clientset
 }
 
-func startCluster() *cluster {
-	plane := must(controlplane.Start(ctx, controlplane.Config{Build: true, Out: os.Stderr}))
-	check(plane.ApplyFile(ctx, "manifests/crd"))
+func startCluster() *cluster { return startClusterWith(controlplane.Config{}) }
+
+func startClusterWith(config controlplane.Config) *cluster {
+	config.Build, config.Out, config.CRDs = true, os.Stderr, []string{"manifests/crd"}
+	plane := must(controlplane.Start(ctx, config))
 	return &cluster{plane, kubernetes.NewForConfigOrDie(plane.Config()), versioned.NewForConfigOrDie(plane.Config())}
 }
 

@@ -16,6 +16,8 @@ const (
 	serverCPU    = "API server CPU (s)"
 	clientAllocs = "allocations (millions)"
 	serverAllocs = "API server allocations (millions)"
+	addedAllocs  = "of these, added to plain Deployments"
+	statusWrites = "status writes for each WebApp"
 	peakRSS      = "peak RSS (MiB)"
 	requests     = "requests"
 	writes       = "writes"

@@ -2,7 +2,8 @@
 // compare Steadwatch with it.
 //
 // Like Steadwatch's controller, the peer uses leader election, four workers and no client-side rate
-// limit. It writes a finalizer, two children and a status. Its pods get the same default readiness
+// limit. It writes a finalizer, two children and a status with the replica counts and Ready.
+// Its pods get the same default readiness
 // probe and preStop hook. The peer strips managedFields from its cache and ignores its own status
 // updates. It does not implement spec.template, draining, Events or ApplicationRoutes.
 package main
@@ -13,7 +14,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"slices"
+	"reflect"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -76,6 +77,10 @@ func (r reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.R
 	if err := r.Get(ctx, request.NamespacedName, app); err != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
+	if app.DeletionTimestamp != nil {
+		controllerutil.RemoveFinalizer(app, v1alpha1.Finalizer)
+		return ctrl.Result{}, client.IgnoreNotFound(r.Update(ctx, app))
+	}
 	if controllerutil.AddFinalizer(app, v1alpha1.Finalizer) {
 		if err := r.Update(ctx, app); err != nil {
 			return ctrl.Result{}, err
@@ -84,24 +89,38 @@ func (r reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.R
 	if err := r.Get(ctx, client.ObjectKey{Namespace: app.Namespace, Name: app.Spec.ConfigRef}, config); err != nil {
 		return ctrl.Result{}, err
 	}
-	if err := r.writeChildren(ctx, app, config); err != nil {
+	d, err := r.writeChildren(ctx, app, config)
+	if err != nil {
 		return ctrl.Result{}, err
 	}
-	before := slices.Clone(app.Status.Conditions)
-	app.Status.ObservedGeneration, app.Status.Selector = app.Generation, webAppLabel+"="+app.Name
-	for _, condition := range []string{"Ready", "Progressing", "Degraded", "DependenciesReady"} {
-		meta.SetStatusCondition(&app.Status.Conditions, metav1.Condition{Type: condition, Status: metav1.ConditionFalse,
-			Reason: "RollingOut", Message: "waiting for the Deployment", ObservedGeneration: app.Generation})
-	}
-	if slices.Equal(before, app.Status.Conditions) {
+
+	before := app.Status.DeepCopy()
+	setStatus(app, d)
+	if reflect.DeepEqual(before, &app.Status) {
 		return ctrl.Result{}, nil
 	}
 	return ctrl.Result{}, r.Status().Update(ctx, app)
 }
 
+// setStatus copies the replica counts from the Deployment, and sets the conditions.
+func setStatus(app *v1alpha1.WebApp, d *appsv1.Deployment) {
+	s, want := &app.Status, *d.Spec.Replicas
+	s.ObservedGeneration, s.Selector = app.Generation, webAppLabel+"="+app.Name
+	s.Replicas, s.ReadyReplicas, s.UpdatedReplicas = d.Status.Replicas, d.Status.ReadyReplicas, d.Status.UpdatedReplicas
+	isReady := d.Status.ObservedGeneration == d.Generation && s.Replicas == want && s.UpdatedReplicas == want && s.ReadyReplicas == want
+	for _, conditionType := range []string{"Ready", "Progressing", "Degraded", "DependenciesReady"} {
+		c := metav1.Condition{Type: conditionType, Status: metav1.ConditionFalse,
+			Reason: "RollingOut", Message: "waiting for the Deployment", ObservedGeneration: app.Generation}
+		if conditionType == "Ready" && isReady {
+			c.Status, c.Reason, c.Message = metav1.ConditionTrue, "Available", "all pods are available"
+		}
+		meta.SetStatusCondition(&s.Conditions, c)
+	}
+}
+
 // writeChildren writes the Deployment and the Service of a WebApp. It sets individual fields and
 // keeps the API server's defaults, so that CreateOrUpdate skips needless writes.
-func (r reconciler) writeChildren(ctx context.Context, app *v1alpha1.WebApp, config *corev1.ConfigMap) error {
+func (r reconciler) writeChildren(ctx context.Context, app *v1alpha1.WebApp, config *corev1.ConfigMap) (*appsv1.Deployment, error) {
 	selector := map[string]string{webAppLabel: app.Name}
 	labels := map[string]string{webAppLabel: app.Name, "app.kubernetes.io/name": app.Name, "app.kubernetes.io/managed-by": "peer"}
 	name := metav1.ObjectMeta{Namespace: app.Namespace, Name: app.Name}
@@ -124,7 +143,7 @@ func (r reconciler) writeChildren(ctx context.Context, app *v1alpha1.WebApp, con
 		c.Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: 5}}}
 		return ctrl.SetControllerReference(app, d, r.Scheme())
 	})
-	return errors.Join(deploymentErr, r.write(ctx, s, func() error {
+	return d, errors.Join(deploymentErr, r.write(ctx, s, func() error {
 		s.Labels, s.Spec.Selector = labels, selector
 		s.Spec.Ports = []corev1.ServicePort{{Name: "http", Port: app.Spec.Port, Protocol: "TCP", TargetPort: intstr.Parse("http")}}
 		return ctrl.SetControllerReference(app, s, r.Scheme())

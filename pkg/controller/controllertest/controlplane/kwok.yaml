@@ -38,6 +38,11 @@ spec:
       - key: .status.phase
         operator: In
         values: [Pending]
+  # A Pod with an image such as starts-in-3s:v1 stays Pending for that long.
+  delay:
+    durationMilliseconds: 0
+    durationFrom:
+      expressionFrom: '.spec.containers[0].image | capture("^starts-in-(?<delay>[0-9a-z]+)") | .delay'
   next:
     statusTemplate: |
       phase: Running
