@@ -11,7 +11,7 @@ import (
 // Every block of Go in the tutorials must be quoted from the examples, which are compiled and tested.
 func TestExcerptsMatchTheExamples(t *testing.T) {
 	sources := read(t, "examples/*.go") + read(t, "examples/*/main.go") + read(t, "examples/*/sweep_test.go") +
-		read(t, "../pkg/controller/child/recipes_system_test.go")
+		read(t, "../pkg/controller/reconcile/child/recipes_system_test.go")
 	for _, page := range []string{"by-hand.md", "embed.md", "pipeline.md", "platforms.md", "sweep.md"} {
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
 		if len(blocks) == 0 {

@@ -17,7 +17,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
-	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
 // The process is allowed to list blogs, whose CRD is not installed. It is not allowed to list

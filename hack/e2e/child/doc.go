@@ -1,4 +1,4 @@
-// Package child tests pkg/controller/child against an unconditional forced apply.
+// Package child tests pkg/controller/reconcile/child against an unconditional forced apply.
 //
 // Each run performs the same steps on two objects. A child.Set reconciles the first object. The
 // second object, the twin, receives a forced server-side apply on every reconcile. The two must

@@ -22,7 +22,7 @@ const (
 )
 
 func TestLimitsAreDocumented(t *testing.T) {
-	comment := strings.ReplaceAll(e2e.ReadFile(t, "../../../pkg/controller/child/doc.go"), "//", "")
+	comment := strings.ReplaceAll(e2e.ReadFile(t, "../../../pkg/controller/reconcile/child/doc.go"), "//", "")
 	documentation := strings.Join(strings.Fields(comment), " ")
 	for _, limit := range []string{limitConflict, limitRemovedEmptyList, limitOwnedEmptyList, limitStringData,
 		limitDroppedValue, limitAtomic, limitOrder} {

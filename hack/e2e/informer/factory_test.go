@@ -10,7 +10,7 @@ import (
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
-	"github.com/steadwatch/steadwatch/pkg/controller/finalizer"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/finalizer"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 	listers "github.com/steadwatch/steadwatch/pkg/generated/listers/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer"

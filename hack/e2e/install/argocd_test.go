@@ -12,7 +12,7 @@ import (
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	platform "github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
 func TestArgoCDHealthCheck(t *testing.T) {

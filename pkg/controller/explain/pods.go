@@ -10,8 +10,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/podstatus"
-	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/podstatus"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
 // queryPods looks for problems in the pods that the status.selector of the object live selects. v

@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
 // HasOutdatedStatus reports whether the status of o describes an older generation. It returns false

@@ -22,7 +22,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
 // describe returns a line for each condition, such as "Ready=False Paused: the rollout is paused".

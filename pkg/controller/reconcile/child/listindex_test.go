@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/child"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 )
 
 // longLists holds, for each kind of list, the format strings for item number i and for its entry in

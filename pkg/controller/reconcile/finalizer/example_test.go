@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/finalizer"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/finalizer"
 )
 
 func Example() {

@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/child"
-	"github.com/steadwatch/steadwatch/pkg/controller/status"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 

@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/finalizer"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/finalizer"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
