@@ -3,20 +3,18 @@ package child
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
-	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
-
-// errOwnerDeleted is returned instead of creating or adopting a child for an owner that is being
-// deleted. It is a terminal error, so Reconcile can return it without being requeued.
-var errOwnerDeleted = controller.TerminalError(errors.New("the owner is being deleted"))
 
 // Create creates a copy of child, with a controller owner reference and the owner's shard label
 // added. The namespace defaults to the owner's namespace. Create returns a terminal error if owner
@@ -87,4 +85,26 @@ func (s *Set[T]) create(ctx context.Context, owner metav1.Object, send func() (T
 func (s *Set[T]) isDeleted(key cache.ObjectName) bool {
 	child, err := s.cached.Get(key)
 	return err != nil || child.GetDeletionTimestamp() != nil
+}
+
+// terminatingError reports that a child is being deleted, and that the owner must wait until the
+// deletion completes. The child's delete event then enqueues the owner.
+type terminatingError struct{ message string }
+
+func (e terminatingError) Error() string { return e.message }
+
+// State returns the Waiting state that status.FromError reports for this error.
+func (e terminatingError) State() status.State { return status.Waiting("ChildTerminating", e.message) }
+
+// checkNotTerminating returns a terminatingError if child is being deleted. Such a child can
+// disappear at any moment, so the caller must not rely on it.
+func (s *Set[T]) checkNotTerminating(child metav1.Object) error {
+	if child.GetDeletionTimestamp() == nil {
+		return nil
+	}
+	message := fmt.Sprintf("%v %q is being deleted, and cannot be created again until the deletion completes", s.cached, child.GetName())
+	if finalizers := child.GetFinalizers(); len(finalizers) > 0 {
+		message += ". The deletion is waiting for the finalizer " + strings.Join(finalizers, ", ")
+	}
+	return terminatingError{message}
 }

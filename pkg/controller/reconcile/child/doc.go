@@ -64,24 +64,18 @@
 //	client.go         adapts generated and dynamic clients
 //	unstructured.go   normalizes a configuration
 //	metadata.go       reads and sets the annotations and the shard label of a child
-//	path.go           declares the field paths that several files use
 //	listindex.go      finds an item of a list in managedFields
 //	walk.go           visits the structs of a configuration and a live child side by side
 //	exclusive.go      lists the mutually exclusive fields, and finds them in a child
-//	creations.go      remembers which children were created for an owner
 //
 // The other files build up the Set:
 //
-//	set.go            declares the Set and NewSet
-//	managedfields.go  parses managedFields, and finds the fields that the Set owns
+//	set.go            declares the Set, sends its requests, and finds the fields that it owns
 //	trim.go           Trimmer drops the metadata that Apply does not read
-//	request.go        gets and patches a child
 //	ownerref.go       sets the namespace and the owner reference of a child
-//	owner.go          finds out whether the owner is stale
-//	terminating.go    reports a child that is being deleted
+//	owner.go          finds out whether the owner is stale, and whether it may adopt an object
 //	create.go         Set.Create creates a child
 //	prune.go          Set.List, Set.Prune and Set.Delete find and delete children
-//	adopt.go          decides whether an owner may write to an existing object
 //	fields.go         finds the configured fields that the Set no longer owns
 //	drift.go          finds out who has changed those fields, and reports the revert
 //	contested.go      slows down the reverts of a field that another writer keeps changing
