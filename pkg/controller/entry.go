@@ -1,9 +1,7 @@
 package controller
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"k8s.io/client-go/tools/cache"
@@ -62,29 +60,4 @@ func (e Entry) Describe() string {
 		return fmt.Sprintf("running for %s", since)
 	}
 	return "enqueued on the next event"
-}
-
-// Entries returns a snapshot of every key that is queued, delayed, being processed or failing. The
-// entries are sorted by State, then by Priority (highest first), then by Since (oldest first).
-func (q *Queue) Entries() []Entry {
-	entries := q.tracker.entries()
-	for n, e := range entries {
-		if e.State == Processing {
-			entries[n].Due = e.Since.Add(q.Options.ReconcileTimeout)
-		}
-	}
-	slices.SortFunc(entries, func(a, b Entry) int {
-		return cmp.Or(cmp.Compare(a.State, b.State), cmp.Compare(b.Priority, a.Priority), a.Since.Compare(b.Since))
-	})
-	return entries
-}
-
-// Recent returns the outcomes of the most recent reconciles, in the order in which the reconciles
-// ended. It returns at most HistorySize outcomes.
-func (q *Queue) Recent() []Outcome { return q.tracker.recent() }
-
-// WorkerSeconds returns the total time, in seconds, that workers have spent on keys of the given
-// priority. The total includes reconciles that are still running.
-func (q *Queue) WorkerSeconds(priority Priority) float64 {
-	return q.tracker.workerSeconds(priority.clamp())
 }

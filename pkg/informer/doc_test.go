@@ -18,7 +18,7 @@ var listedFile = regexp.MustCompile(`(?m)^\t(\w+\.go) `)
 // Each file must use only names from the files that the package comment lists before it, so that
 // the files can be read in that order.
 func TestFilesUseEachOtherInTheDocumentedOrder(t *testing.T) {
-	for _, dir := range []string{".", "shared", "adapter", "../controller/manager", "../controller/reconcile/child"} {
+	for _, dir := range []string{".", "shared", "adapter", "../controller", "../controller/manager", "../controller/reconcile/child"} {
 		positions, files := token.NewFileSet(), map[string]*ast.File{}
 		paths, _ := filepath.Glob(filepath.Join(dir, "*.go")) // the pattern is valid
 		var all []*ast.File

@@ -1,14 +1,4 @@
-package controller
-
-import (
-	"container/heap"
-	"container/list"
-	"math"
-	"slices"
-	"time"
-)
-
-// fairQueue decides which key is processed next, so that the workers' time is divided fairly. It
+// Package fairqueue picks the next key, so that the workers' time is divided fairly. The queue
 // groups the keys by priority into levels, and within each level by namespace into flows. Each
 // level and each flow has a charge, which measures the worker time that its keys have used.
 //
@@ -25,12 +15,23 @@ import (
 //
 // As a result, each level and flow gets its share of the workers' time, regardless of the number
 // and speed of its keys. Unused time goes to the other levels and flows.
-//
-// A fairQueue is not safe for concurrent use. The tracker's mutex guards it.
-type fairQueue struct {
-	levels       [High + 1]level // indexed by Priority
-	running      []*flow         // the flow of each running key, once per key
-	chargedUntil time.Time       // when chargeRunning was last called
+package fairqueue
+
+import (
+	"container/heap"
+	"container/list"
+	"math"
+	"slices"
+	"time"
+
+	"k8s.io/client-go/tools/cache"
+)
+
+// Queue holds the queued and the running items. It is not safe for concurrent use.
+type Queue struct {
+	levels       [highest + 1]level // indexed by priority
+	running      []*flow            // the flow of each running key, once per key
+	chargedUntil time.Time          // when chargeRunning was last called
 }
 
 // Charges are measured in seconds of worker time. They are float64 values, because with 1,000 busy
@@ -58,7 +59,7 @@ type level struct {
 
 	// virtualTime is the charge of an imaginary flow that has always existed and has always
 	// received an equal part of the level's time. A new flow starts with this charge (rule 4 of
-	// fairQueue). If new flows started with the lowest charge instead, a steady stream of new flows
+	// the algorithm). If new flows started with the lowest charge instead, a steady stream of new flows
 	// would starve the existing flows.
 	virtualTime float64
 }
@@ -69,15 +70,20 @@ type flow struct {
 	level     *level
 	namespace string
 	charged   float64
-	keys      list.List // the queued keys as *item values, oldest first
+	keys      list.List // the queued keys as *Item values, oldest first
 	running   int
 
 	arrival uint64 // breaks ties between flows of equal rank
 	index   int    // the index in level.waiting, valid while keys is not empty
 }
 
-// position records where an item is stored in the fairQueue while the item is queued or running.
-type position struct {
+// highest is the highest priority. The lowest is 0.
+const highest = 2
+
+// Item is a key that can be pushed. The Queue records in the Item where the key is stored.
+type Item struct {
+	Key cache.ObjectName
+
 	flow    *flow
 	element *list.Element // the item's element in flow.keys
 }
@@ -87,25 +93,26 @@ type position struct {
 func (l *level) rank() float64 { return l.charged + deposit*float64(l.running)/l.share }
 func (f *flow) rank() float64  { return f.charged + deposit*float64(f.running) }
 
-func newFairQueue(shares map[Priority]int) *fairQueue {
-	q := &fairQueue{}
-	for priority := range High + 1 {
+// New returns an empty Queue with the given share for each priority.
+func New(shares [highest + 1]int) *Queue {
+	q := &Queue{}
+	for priority := range q.levels {
 		q.levels[priority] = level{share: float64(shares[priority]), flows: map[string]*flow{}}
 	}
 	return q
 }
 
-// len returns the number of queued keys.
-func (q *fairQueue) len() int {
-	return q.levels[Low].queued + q.levels[Normal].queued + q.levels[High].queued
+// Len returns the number of queued keys.
+func (q *Queue) Len() int {
+	return q.levels[0].queued + q.levels[1].queued + q.levels[highest].queued
 }
 
-// push adds an item to the queue, behind the other items with the same priority and namespace.
-func (q *fairQueue) push(i *item, now time.Time) {
+// Push adds an item to the queue, behind the other items with the same priority and namespace.
+func (q *Queue) Push(i *Item, priority int, now time.Time) {
 	q.chargeRunning(now)
-	l := &q.levels[i.Priority]
+	l := &q.levels[priority]
 	if l.queued == 0 {
-		q.catchUp(i.Priority)
+		q.catchUp(priority)
 	}
 	f := l.flows[i.Key.Namespace]
 	if f == nil {
@@ -118,18 +125,18 @@ func (q *fairQueue) push(i *item, now time.Time) {
 		f.arrival = l.arrivals
 		heap.Push(&l.waiting, f)
 	}
-	i.position = position{flow: f, element: f.keys.PushBack(i)}
+	i.flow, i.element = f, f.keys.PushBack(i)
 	l.queued++
 }
 
 // catchUp is called when an empty priority level receives a key. It raises the worker time that is
 // charged to this priority to match the other priorities. Otherwise a priority could save up time
 // while it is idle, and later block the other priorities.
-func (q *fairQueue) catchUp(priority Priority) {
+func (q *Queue) catchUp(priority int) {
 	l, least := &q.levels[priority], q.leastCharged()
 	l.charged = max(l.charged, least)
-	if priority == High {
-		// A user's edit must not wait because earlier High reconciles hung, so drop High's excess
+	if priority == highest {
+		// A user's edit must not wait because earlier edits hung, so drop this level's excess
 		// charge. Keep up to one deposit of the excess. Otherwise an object that keeps triggering
 		// itself would always be next.
 		l.charged = min(l.charged, least+deposit/l.share)
@@ -139,12 +146,12 @@ func (q *fairQueue) catchUp(priority Priority) {
 // leastCharged returns the lowest charge (used worker time) among the priorities that have queued
 // keys. If the queue is empty, it returns the highest charge of all priorities instead. No key is
 // waiting in that case, so past usage should no longer put any priority at a disadvantage.
-func (q *fairQueue) leastCharged() float64 {
-	if q.len() == 0 {
-		return max(q.levels[Low].charged, q.levels[Normal].charged, q.levels[High].charged)
+func (q *Queue) leastCharged() float64 {
+	if q.Len() == 0 {
+		return max(q.levels[0].charged, q.levels[1].charged, q.levels[highest].charged)
 	}
 	least := math.Inf(1)
-	for priority := range High + 1 {
+	for priority := range q.levels {
 		if l := &q.levels[priority]; l.queued > 0 {
 			least = min(least, l.charged)
 		}
@@ -152,20 +159,20 @@ func (q *fairQueue) leastCharged() float64 {
 	return least
 }
 
-// remove removes a queued item from the queue.
-func (q *fairQueue) remove(i *item) {
-	f := i.position.flow
+// Remove removes a queued item from the queue.
+func (q *Queue) Remove(i *Item) {
+	f := i.flow
 	f.dequeue(i)
 	f.deleteIfEmpty()
 }
 
-// pop removes and returns the next item. The item counts as running until finish is called. The
+// Pop removes and returns the next item. The item counts as running until Finish is called. The
 // queue must not be empty.
-func (q *fairQueue) pop(now time.Time) *item {
+func (q *Queue) Pop(now time.Time) *Item {
 	q.chargeRunning(now)
 	l := q.nextLevel()
 	f := l.waiting[0]
-	i := f.keys.Front().Value.(*item)
+	i := f.keys.Front().Value.(*Item)
 	f.dequeue(i)
 
 	// The charge of f can exceed virtualTime, because f also receives the time that other flows
@@ -181,8 +188,8 @@ func (q *fairQueue) pop(now time.Time) *item {
 
 // nextLevel returns the priority level to take the next key from. Among the levels with queued
 // keys, it picks the level with the lowest rank. The higher priority wins a tie.
-func (q *fairQueue) nextLevel() (next *level) {
-	for priority := High; priority >= Low; priority-- {
+func (q *Queue) nextLevel() (next *level) {
+	for priority := highest; priority >= 0; priority-- {
 		if l := &q.levels[priority]; l.queued > 0 && (next == nil || l.rank() < next.rank()) {
 			next = l
 		}
@@ -190,15 +197,15 @@ func (q *fairQueue) nextLevel() (next *level) {
 	return next
 }
 
-// finish stops charging worker time for an item that pop returned. Calling it again has no effect.
+// Finish stops charging worker time for an item that Pop returned. Calling it again has no effect.
 // A second call happens when a worker gives up on a hanging reconcile and the reconcile returns
 // later.
-func (q *fairQueue) finish(i *item, now time.Time) {
-	f := i.position.flow
+func (q *Queue) Finish(i *Item, now time.Time) {
+	f := i.flow
 	if f == nil {
 		return
 	}
-	i.position = position{}
+	i.flow, i.element = nil, nil
 	q.chargeRunning(now)
 
 	n := slices.Index(q.running, f)
@@ -209,9 +216,15 @@ func (q *fairQueue) finish(i *item, now time.Time) {
 	f.deleteIfEmpty()
 }
 
+// WorkerSeconds returns the worker time that the keys of a priority have used until now.
+func (q *Queue) WorkerSeconds(priority int, now time.Time) float64 {
+	q.chargeRunning(now)
+	return q.levels[priority].workerSeconds
+}
+
 // chargeRunning adds the time since its last call to the worker time of each running key's
 // namespace and priority.
-func (q *fairQueue) chargeRunning(now time.Time) {
+func (q *Queue) chargeRunning(now time.Time) {
 	seconds := now.Sub(q.chargedUntil).Seconds()
 	q.chargedUntil = now
 	for _, f := range q.running {
@@ -242,8 +255,8 @@ func (f *flow) reorder() {
 	}
 }
 
-func (f *flow) dequeue(i *item) {
-	f.keys.Remove(i.position.element)
+func (f *flow) dequeue(i *Item) {
+	f.keys.Remove(i.element)
 	f.level.queued--
 	if f.keys.Len() == 0 {
 		heap.Remove(&f.level.waiting, f.index)
