@@ -89,7 +89,7 @@ func write(t testing.TB, documents ...string) string {
 // findingsOf checks a Widget whose spec.value has the schema.
 func findingsOf(t testing.TB, object runtime.Object, schema map[string]any) []finding {
 	t.Helper()
-	findings, err := check(write(t, crdOf("Widget", "None", version("v1", map[string]any{"value": schema}))), object)
+	findings, _, err := check(write(t, crdOf("Widget", "None", version("v1", map[string]any{"value": schema}))), object)
 	if err != nil {
 		t.Fatal(err)
 	}

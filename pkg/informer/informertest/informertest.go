@@ -38,12 +38,15 @@
 package informertest
 
 import (
+	"cmp"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/kube-openapi/pkg/validation/spec"
 )
 
 // CheckCRD fails the test if the CRD in file accepts a value that the Go type of object cannot
@@ -59,6 +62,8 @@ import (
 //   - If the field is inside a Kubernetes type, such as a pod template, it is grouped with the
 //     other fields of that type. You cannot add markers to such a type, so the failure shows the
 //     number of fields and the paths to pass in known.
+//
+// A Go field that the CRD lacks is a finding too, because the API server would prune it.
 //
 // The file is YAML or JSON, and it can contain other documents. CheckCRD uses the CRD whose kind
 // matches the Kind of object. If Kind is unset, it defaults to the name of the Go type. CheckCRD
@@ -79,7 +84,7 @@ import (
 // never calls t.FailNow, and it is safe to call from parallel tests.
 func CheckCRD(t testing.TB, file string, object runtime.Object, known ...string) {
 	t.Helper()
-	findings, err := check(file, object)
+	findings, pruned, err := check(file, object)
 	if err != nil {
 		t.Errorf("check %s against %T: %v", file, object, err)
 		return
@@ -88,8 +93,11 @@ func CheckCRD(t testing.TB, file string, object runtime.Object, known ...string)
 	for _, failure := range report(slices.DeleteFunc(slices.Clone(findings), isKnown)) {
 		t.Errorf("%s", failure)
 	}
+	for _, f := range slices.DeleteFunc(slices.Clone(pruned), isKnown) {
+		t.Errorf("%T has the field %s, which the API server would prune: generate the CRD again", object, f.field)
+	}
 	for _, field := range known {
-		if !slices.ContainsFunc(findings, func(f finding) bool { return f.isWithin(field) }) {
+		if !slices.ContainsFunc(slices.Concat(findings, pruned), func(f finding) bool { return f.isWithin(field) }) {
 			t.Errorf("%s is listed as known, but %T has no finding there: remove it from the list", field, object)
 		}
 	}
@@ -97,29 +105,33 @@ func CheckCRD(t testing.TB, file string, object runtime.Object, known ...string)
 
 // check returns the fields for which the CRD in file accepts a value that the Go type of object
 // cannot decode. It returns at most one finding per field, even if it checks several versions.
-func check(file string, object runtime.Object) ([]finding, error) {
+// It also returns the Go fields that the CRD lacks.
+func check(file string, object runtime.Object) (findings, pruned []finding, _ error) {
 	goType, kind, err := typeAndKind(object)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	crd, err := readCRD(file, kind.GroupKind())
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	versions, err := crd.versionsFor(goType, kind)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var findings []finding
 	for _, version := range versions {
+		isOtherVersion := len(versions) > 1 && version.Name != path.Base(goType.PkgPath())
+		if !isOtherVersion {
+			pruned = findPruned("", goType, version.Schema.OpenAPIV3Schema)
+		}
 		s := search{goType: goType, names: jsonNames(goType), apiVersion: crd.Group + "/" + version.Name, kind: kind.Kind}
 		found, err := s.run(version.Schema.OpenAPIV3Schema)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		for _, f := range found {
 			f.kindAndVersion = kind.Kind + " " + version.Name
-			f.fromOtherVersion = len(versions) > 1 && version.Name != path.Base(goType.PkgPath())
+			f.fromOtherVersion = isOtherVersion
 			switch i := slices.IndexFunc(findings, func(other finding) bool { return other.field == f.field }); {
 			case i < 0:
 				findings = append(findings, f)
@@ -128,7 +140,33 @@ func check(file string, object runtime.Object) ([]finding, error) {
 			}
 		}
 	}
-	return findings, nil
+	return findings, pruned, nil
+}
+
+// findPruned returns the fields of t that s lacks. field is the path of t. Kubernetes types are
+// skipped, because generators abbreviate them, and because they grow with every release.
+func findPruned(field string, t reflect.Type, s *spec.Schema) (pruned []finding) {
+	switch {
+	case t == nil || s == nil || hasCustomDecoder(t) || strings.HasPrefix(t.PkgPath(), "k8s.io/"):
+	case s.Items != nil:
+		return findPruned(field+"[*]", elementType(t), s.Items.Schema)
+	case s.AdditionalProperties != nil:
+		return findPruned(field+"[*]", elementType(t), s.AdditionalProperties.Schema)
+	case t.Kind() == reflect.Struct:
+		for f := range t.Fields() {
+			name := cmp.Or(tagName(f), f.Name)
+			nested := strings.TrimPrefix(field+"."+name, ".")
+			switch property, exists := s.Properties[name]; {
+			case f.Anonymous && tagName(f) == "":
+				pruned = append(pruned, findPruned(field, indirect(f.Type), s)...)
+			case exists:
+				pruned = append(pruned, findPruned(nested, indirect(f.Type), &property)...)
+			case f.IsExported() && name != "-" && nested != "metadata" && !hasExtension(s, "x-kubernetes-preserve-unknown-fields"):
+				pruned = append(pruned, finding{field: nested})
+			}
+		}
+	}
+	return pruned
 }
 
 // finding describes a field for which the CRD accepts a value that the Go type cannot decode.

@@ -3,8 +3,10 @@ package informertest
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -222,7 +224,7 @@ func TestCheckCRD(t *testing.T) {
 func TestOwnVersionIsNamedAfterThePackage(t *testing.T) {
 	loose := parse(t, `value: {type: number}`)
 	for _, conversion := range []string{"None", "Webhook"} {
-		findings, err := check(write(t, crdOf("Widget", conversion, version("v1", loose), version("informertest", loose))), of[int32]())
+		findings, _, err := check(write(t, crdOf("Widget", conversion, version("v1", loose), version("informertest", loose))), of[int32]())
 		if err != nil || len(findings) != 1 || findings[0].kindAndVersion != "Widget informertest" {
 			t.Errorf("%s: got %v and the error %v, want one finding in the version informertest", conversion, findings, err)
 		}
@@ -250,12 +252,30 @@ func TestGatewayAPI(t *testing.T) {
 			known = nil
 		}
 		file := filepath.Join(strings.TrimSpace(string(module)), "config/crd/standard/gateway.networking.k8s.io_"+resource+".yaml")
-		CheckCRD(t, file, object, known...)
+		r := &recorder{TB: t}
+		CheckCRD(r, file, object, known...)
+		// The Go types also have the experimental fields, which the standard CRDs lack.
+		experimental := regexp.MustCompile(`(useDefaultGateways|defaultScope|sessionPersistence|externalAuth|retry), which .* prune`)
+		for _, failure := range slices.DeleteFunc(r.errors, experimental.MatchString) {
+			t.Error(failure)
+		}
 	}
 }
 
 func BenchmarkWebApp(b *testing.B) {
 	for b.Loop() {
 		CheckCRD(b, "../../../manifests/crd/platform.tejo.dev_webapps.yaml", &platform.WebApp{}, "spec.drainTimeout")
+	}
+}
+
+func TestPrunedFieldsAreNamed(t *testing.T) {
+	crd, err := os.ReadFile("../../../manifests/crd/platform.tejo.dev_webapps.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &recorder{TB: t}
+	CheckCRD(r, write(t, strings.ReplaceAll(string(crd), " readyReplicas:", " oldName:")), &platform.WebApp{}, "spec")
+	if want := "the field status.readyReplicas, which the API server would prune"; !strings.Contains(fmt.Sprint(r.errors), want) {
+		t.Errorf("got the failures %v, want %q", r.errors, want)
 	}
 }
