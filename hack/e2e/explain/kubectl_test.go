@@ -45,6 +45,7 @@ func TestKubectl(t *testing.T) {
 	expect("queue -o yaml", 2, "--output=yaml: want text or json")
 	expect("queue --context elsewhere", 2, "elsewhere")
 	expect("queue", 2, "no leader found")
+	expect("queue", 2, "If the controller runs outside the cluster")
 
 	f.Must(f.ControlPlane.ApplyFile(t.Context(), "../../../manifests/crd"))
 	f.RunBinary(f.ControlPlane.KubeconfigFile())
