@@ -15,3 +15,7 @@ jobs:
     uses: ./.github/workflows/debian.yaml
     with:
       script: .ci/nightly
+  govulncheck:
+    uses: ./.github/workflows/debian.yaml
+    with:
+      script: .ci/govulncheck
