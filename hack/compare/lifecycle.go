@@ -2,12 +2,12 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -18,7 +18,6 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
 const (
@@ -182,6 +181,11 @@ func isRolledOut(o *unstructured.Unstructured, generation int64) bool {
 		value, _, _ := unstructured.NestedInt64(o.Object, "status", name)
 		return value
 	}
-	return field("observedGeneration") >= generation && !meta.IsStatusConditionFalse(status.Conditions(o), "Ready") &&
-		field("replicas") == lifecycleReplicas && field("updatedReplicas") == lifecycleReplicas && field("readyReplicas") == lifecycleReplicas
+	conditions, _, _ := unstructured.NestedSlice(o.Object, "status", "conditions")
+	isNotReady := func(c any) bool {
+		return c.(map[string]any)["type"] == "Ready" && c.(map[string]any)["status"] != "True"
+	}
+	return field("observedGeneration") >= generation && !slices.ContainsFunc(conditions, isNotReady) &&
+		field("replicas") == lifecycleReplicas && field("updatedReplicas") == lifecycleReplicas &&
+		field("readyReplicas") == lifecycleReplicas
 }

@@ -16,7 +16,7 @@ import (
 func compareOutages(out io.Writer) {
 	for _, minutes := range []int{1, 15, 60} {
 		outage := time.Duration(minutes) * time.Minute
-		ours := simulateOutage(controller.NewCappedRateLimiter[string](controller.DefaultBaseDelay, controller.DefaultMaxDelay), outage)
+		ours := simulateOutage(controller.NewCappedRateLimiter[string](100*time.Millisecond, 30*time.Second), outage)
 		stock := simulateOutage(workqueue.DefaultTypedControllerRateLimiter[string](), outage)
 		fmt.Fprintf(out, "After %2d min of outage, Steadwatch recovers in %2.0f s (%3d retries)   client-go in %3.0f s (%d retries)\n",
 			minutes, ours.delay.Seconds(), ours.retries, stock.delay.Seconds(), stock.retries)

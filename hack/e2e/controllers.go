@@ -214,8 +214,8 @@ func (f *Fixture) waitForQueues() {
 	poll.Eventually(f, "the queues to be idle", func() error {
 		for _, e := range slices.Concat(f.Controllers.Apps.Queue.Entries(), f.Controllers.Routes.Queue.Entries()) {
 			// A key that was added during its reconcile is Idle for a moment before it is Queued again.
-			hasFailedForGood := e.State == controller.Idle && e.Last.ConsecutiveFailures > 0
-			if e.State != controller.Delayed && !hasFailedForGood {
+			hasFailedForGood := e.State == controller.StateIdle && e.Last.ConsecutiveFailures > 0
+			if e.State != controller.StateDelayed && !hasFailedForGood {
 				return fmt.Errorf("got %s in the state %s, want it done or delayed", e.Key, e.State)
 			}
 		}

@@ -24,6 +24,6 @@ func SyncedInformer[T informer.Type](f *Fixture, config *rest.Config, r schema.G
 	i, err := informer.New[T](config, r, o)
 	f.Must(err)
 	f.RunInformer(i)
-	poll.Eventually(f, "the cache to sync", func() error { return Equal(i.Status().Error, "") })
+	poll.Eventually(f, "the cache to sync", func() error { return i.Status().Err })
 	return i
 }

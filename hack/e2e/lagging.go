@@ -57,16 +57,16 @@ func (f *Fixture) StartLaggingShard(shard string) *LaggingShard {
 	options := func(n int) controller.Options {
 		return controller.Options{OnReconcile: func(o controller.Outcome) { s.Update(func() { s.reconciled[n] = o.StartTime }) }}
 	}
-	setUpWebApp := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	setUpWebApp := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
 		c := webapp.New(kubernetes.NewForConfigOrDie(m.Config), client, scope, q, events)
 		s.queues, s.informers = append(s.queues, q), append(s.informers, scope.Informers()...)
-		return c.Primary(), c.Reconcile
+		return c.Primary(), c.Reconcile, nil
 	}
 	f.Must(m.Add(f.Context(), "webapp", options(0), setUpWebApp))
-	setUpRoute := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	setUpRoute := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
 		c := applicationroute.New(gatewayclient.NewForConfigOrDie(m.Config), client, scope, q, events, f.RouteOptions)
 		s.queues, s.informers = append(s.queues, q), append(s.informers, scope.Informers()...)
-		return c.Primary(), c.Reconcile
+		return c.Primary(), c.Reconcile, nil
 	}
 	f.Must(m.Add(f.Context(), "route", options(1), setUpRoute))
 	f.RunManager(m)
@@ -109,7 +109,7 @@ func (s *LaggingShard) CatchUp() {
 	for n, q := range s.queues {
 		start := time.Now()
 		q.Add(cache.NewObjectName(s.f.Namespace, "web"))
-		poll.Eventually(s.f, "a reconcile by the controller "+q.Name, func() (err error) {
+		poll.Eventually(s.f, "a reconcile by the controller "+q.Name(), func() (err error) {
 			s.Update(func() { err = Equal(s.reconciled[n].After(start), true) })
 			return err
 		})

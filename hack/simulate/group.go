@@ -98,7 +98,7 @@ func parseDuration(value string) (time.Duration, error) {
 }
 
 func parsePriority(value string) (controller.Priority, error) {
-	for _, p := range []controller.Priority{controller.Low, controller.Normal, controller.High} {
+	for _, p := range []controller.Priority{controller.PriorityLow, controller.PriorityNormal, controller.PriorityHigh} {
 		if strings.EqualFold(value, p.String()) {
 			return p, nil
 		}

@@ -107,7 +107,7 @@ func (s *simulation) scheduleEdits(random *rand.Rand, add addFunc) {
 		key := cache.NewObjectName(c.groups[0].namespaceOf(n), fmt.Sprint("edit-", n))
 		s.result.edits[n] = editResult{at: at, latency: c.duration - at}
 		s.edits[key] = &s.result.edits[n]
-		time.AfterFunc(at, func() { add(key, controller.High) })
+		time.AfterFunc(at, func() { add(key, controller.PriorityHigh) })
 	}
 }
 

@@ -70,7 +70,8 @@ func TestOtherEventEndsTheBatch(t *testing.T) {
 			send(h)
 			advance(time.Minute)
 
-			if got := q.Recent(); len(got) != 1 || !got[0].StartTime.Equal(sent) || got[0].Priority != High || len(got[0].Triggers) != 2 {
+			if got := q.Recent(); len(got) != 1 || !got[0].StartTime.Equal(sent) ||
+				got[0].Priority != PriorityHigh || len(got[0].Triggers) != 2 {
 				t.Errorf("%s: got %+v, want one immediate reconcile with High priority and both triggers", name, got)
 			}
 		})

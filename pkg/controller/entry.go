@@ -12,16 +12,16 @@ type State string
 
 // The states of a key.
 const (
-	// Idle means that no reconcile is scheduled, for example after a terminal error. The key waits
-	// for the next event.
-	Idle State = "Idle"
-	// Delayed means that the key waits for its backoff, its RequeueAfter, the end of a batch, or
-	// the delay that slows down a hot loop.
-	Delayed State = "Delayed"
-	// Queued means that the key waits for a free worker.
-	Queued State = "Queued"
-	// Processing means that the key is being reconciled.
-	Processing State = "Processing"
+	// StateIdle means that no reconcile is scheduled, for example after a terminal error. The key
+	// waits for the next event.
+	StateIdle State = "Idle"
+	// StateDelayed means that the key waits for its backoff, its RequeueAfter, the end of a batch,
+	// or the delay that slows down a hot loop.
+	StateDelayed State = "Delayed"
+	// StateQueued means that the key waits for a free worker.
+	StateQueued State = "Queued"
+	// StateProcessing means that the key is being reconciled.
+	StateProcessing State = "Processing"
 )
 
 // Entry is a snapshot of the state of one key in the Queue.
@@ -48,15 +48,15 @@ func (e Entry) Describe() string {
 	switch {
 	case e.isBatched:
 		return fmt.Sprintf("batching events for another %s, or until an event that cannot wait", until)
-	case e.State == Delayed && e.Last.Loop != nil:
+	case e.State == StateDelayed && e.Last.Loop != nil:
 		return fmt.Sprintf("requeued in %s, or on the next event that is not part of its hot loop", until)
-	case e.State == Delayed && e.Last.RetryAfter > 0:
+	case e.State == StateDelayed && e.Last.RetryAfter > 0:
 		return fmt.Sprintf("requeued in %s, or on the next event; its error asks for a delay of %s", until, e.Last.RetryAfter)
-	case e.State == Delayed:
+	case e.State == StateDelayed:
 		return fmt.Sprintf("requeued in %s, or on the next event", until)
-	case e.State == Queued:
+	case e.State == StateQueued:
 		return fmt.Sprintf("has waited for a worker for %s", since)
-	case e.State == Processing:
+	case e.State == StateProcessing:
 		return fmt.Sprintf("running for %s", since)
 	}
 	return "enqueued on the next event"

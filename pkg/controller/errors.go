@@ -104,17 +104,17 @@ func retryDelay(err error) (delay time.Duration) {
 	return delay
 }
 
-// classify returns the ResultType for an error that a reconcile returned before its deadline.
-func classify(err error) ResultType {
+// classify returns the OutcomeType for an error that a reconcile returned before its deadline.
+func classify(err error) OutcomeType {
 	switch {
 	case IsTerminal(err):
-		return ResultTerminal
+		return OutcomeTerminal
 	case apierrors.IsConflict(err):
-		return ResultConflict
+		return OutcomeConflict
 	case allErrorsMatch(err, isBlocked):
-		return ResultBlocked
+		return OutcomeBlocked
 	}
-	return ResultError
+	return OutcomeError
 }
 
 // isBlocked reports whether err is an Invalid or AlreadyExists error from the API server. A user

@@ -21,13 +21,13 @@ func TestClassifyJoinedErrors(t *testing.T) {
 	tests := []struct {
 		name string
 		err  error
-		want ResultType
+		want OutcomeType
 	}{
-		{"only AlreadyExists", errors.Join(exists, nil), ResultBlocked},
-		{"AlreadyExists and a transient error", errors.Join(transient, exists), ResultError},
-		{"a terminal and a transient error, wrapped", fmt.Errorf("apply: %w", errors.Join(TerminalError(exists), transient)), ResultError},
-		{"all inside a terminal error", TerminalError(errors.Join(exists, transient)), ResultTerminal},
-		{"even if one of them is marked again", TerminalError(errors.Join(TerminalError(exists), transient)), ResultTerminal},
+		{"only AlreadyExists", errors.Join(exists, nil), OutcomeBlocked},
+		{"AlreadyExists and a transient error", errors.Join(transient, exists), OutcomeError},
+		{"a terminal and a transient error, wrapped", fmt.Errorf("apply: %w", errors.Join(TerminalError(exists), transient)), OutcomeError},
+		{"all inside a terminal error", TerminalError(errors.Join(exists, transient)), OutcomeTerminal},
+		{"even if one of them is marked again", TerminalError(errors.Join(TerminalError(exists), transient)), OutcomeTerminal},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -62,9 +62,9 @@ func TestTerminalErrorIsNotRetried(t *testing.T) {
 				if failures := entry.Last.ConsecutiveFailures; (failures > 1) != test.wantRetried {
 					t.Errorf("got %d failures, want retried = %t", failures, test.wantRetried)
 				}
-				wantState := Idle
+				wantState := StateIdle
 				if test.wantRetried {
-					wantState = Delayed
+					wantState = StateDelayed
 				}
 				if entry.State != wantState {
 					t.Errorf("got state %s, want %s", entry.State, wantState)
@@ -82,15 +82,15 @@ func TestRetryAfterLengthensTheBackoff(t *testing.T) {
 		wantState State
 		wantDelay time.Duration
 	}{
-		{"longer than the backoff and its cap", RetryAfter(errDown, time.Hour), Delayed, time.Hour},
-		{"shorter than the backoff", RetryAfter(errDown, time.Second), Delayed, backoff},
-		{"negative", RetryAfter(errDown, -time.Hour), Delayed, backoff},
-		{"wrapped", fmt.Errorf("bill: %w", RetryAfter(errDown, time.Minute)), Delayed, time.Minute},
-		{"joined", errors.Join(errDown, RetryAfter(errDown, time.Minute), RetryAfter(errDown, time.Hour)), Delayed, time.Hour},
-		{"in an Aggregate", utilerrors.NewAggregate([]error{errDown, RetryAfter(errDown, time.Hour)}), Delayed, time.Hour},
-		{"nested", RetryAfter(RetryAfter(errDown, time.Hour), time.Minute), Delayed, time.Hour},
-		{"suggested by the API server", fmt.Errorf("evict: %w", apierrors.NewTooManyRequests("", 60)), Delayed, time.Minute},
-		{"within a terminal error", TerminalError(RetryAfter(errDown, time.Minute)), Idle, 0},
+		{"longer than the backoff and its cap", RetryAfter(errDown, time.Hour), StateDelayed, time.Hour},
+		{"shorter than the backoff", RetryAfter(errDown, time.Second), StateDelayed, backoff},
+		{"negative", RetryAfter(errDown, -time.Hour), StateDelayed, backoff},
+		{"wrapped", fmt.Errorf("bill: %w", RetryAfter(errDown, time.Minute)), StateDelayed, time.Minute},
+		{"joined", errors.Join(errDown, RetryAfter(errDown, time.Minute), RetryAfter(errDown, time.Hour)), StateDelayed, time.Hour},
+		{"in an Aggregate", utilerrors.NewAggregate([]error{errDown, RetryAfter(errDown, time.Hour)}), StateDelayed, time.Hour},
+		{"nested", RetryAfter(RetryAfter(errDown, time.Hour), time.Minute), StateDelayed, time.Hour},
+		{"suggested by the API server", fmt.Errorf("evict: %w", apierrors.NewTooManyRequests("", 60)), StateDelayed, time.Minute},
+		{"within a terminal error", TerminalError(RetryAfter(errDown, time.Minute)), StateIdle, 0},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -104,7 +104,7 @@ func TestRetryAfterLengthensTheBackoff(t *testing.T) {
 				if e := q.Entries()[0]; e.State != test.wantState || e.Last.ConsecutiveFailures != 1 {
 					t.Fatalf("got state %s and %d failures, want %s and 1", e.State, e.Last.ConsecutiveFailures, test.wantState)
 				}
-				if test.wantState == Delayed {
+				if test.wantState == StateDelayed {
 					start := time.Now()
 					q.Get()
 					if got := time.Since(start); got != test.wantDelay {

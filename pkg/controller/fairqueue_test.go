@@ -31,20 +31,28 @@ func TestWorkerTimeIsDividedByShares(t *testing.T) {
 		want     map[string]float64 // the fraction of all worker time, by namespace
 	}{
 		{
-			name:     "priorities, however slow their keys are",
-			backlogs: []backlog{{"high", High, 200 * time.Millisecond}, {"normal", Normal, time.Second}, {"low", Low, 10 * time.Second}},
-			want:     map[string]float64{"high": 16.0 / 21, "normal": 4.0 / 21, "low": 1.0 / 21},
+			name: "priorities, however slow their keys are",
+			backlogs: []backlog{
+				{"high", PriorityHigh, 200 * time.Millisecond},
+				{"normal", PriorityNormal, time.Second},
+				{"low", PriorityLow, 10 * time.Second},
+			},
+			want: map[string]float64{"high": 16.0 / 21, "normal": 4.0 / 21, "low": 1.0 / 21},
 		},
 		{
 			name:     "a share that is not used goes to the others",
-			shares:   map[Priority]int{Normal: 1, Low: 3},
-			backlogs: []backlog{{"normal", Normal, 10 * time.Second}, {"low", Low, time.Second}},
+			shares:   map[Priority]int{PriorityNormal: 1, PriorityLow: 3},
+			backlogs: []backlog{{"normal", PriorityNormal, 10 * time.Second}, {"low", PriorityLow, time.Second}},
 			want:     map[string]float64{"normal": 0.25, "low": 0.75},
 		},
 		{
-			name:     "namespaces divide the share of their priority equally",
-			backlogs: []backlog{{"fast", Normal, 200 * time.Millisecond}, {"slow", Normal, 10 * time.Second}, {"low", Low, time.Second}},
-			want:     map[string]float64{"fast": 0.4, "slow": 0.4, "low": 0.2},
+			name: "namespaces divide the share of their priority equally",
+			backlogs: []backlog{
+				{"fast", PriorityNormal, 200 * time.Millisecond},
+				{"slow", PriorityNormal, 10 * time.Second},
+				{"low", PriorityLow, time.Second},
+			},
+			want: map[string]float64{"fast": 0.4, "slow": 0.4, "low": 0.2},
 		},
 	}
 	for _, test := range tests {
@@ -93,9 +101,9 @@ func TestHangingKeysLeaveWorkersToOthers(t *testing.T) {
 		hangingNamespace  string
 		healthyNamespaces int
 	}{
-		{"to another namespace", Low, Low, "hanging", 1},
-		{"to many other namespaces", Low, Low, "hanging", 20},
-		{"to a higher priority", Low, Normal, "0", 1},
+		{"to another namespace", PriorityLow, PriorityLow, "hanging", 1},
+		{"to many other namespaces", PriorityLow, PriorityLow, "hanging", 20},
+		{"to a higher priority", PriorityLow, PriorityNormal, "0", 1},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -131,16 +139,16 @@ func TestHangingKeysLeaveWorkersToOthers(t *testing.T) {
 // Past usage counts only while other keys were waiting. An idle priority does not save up its
 // share, and a priority that runs alone is not penalized later.
 func TestIdleTimeIsNeitherSavedNorOwed(t *testing.T) {
-	for _, busy := range []Priority{Low, High} {
+	for _, busy := range []Priority{PriorityLow, PriorityHigh} {
 		t.Run(fmt.Sprint("after an hour in which only ", busy, " had keys"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q := newQueue(t, Options{Shares: map[Priority]int{High: 5, Low: 2}})
+				q := newQueue(t, Options{Shares: map[Priority]int{PriorityHigh: 5, PriorityLow: 2}})
 				q.AddWithPriority(key("a", "earlier"), busy)
 				serve(q, time.Hour)
 
 				for n := range 4 {
-					q.AddWithPriority(key("a", fmt.Sprint("low", n)), Low)
-					q.AddWithPriority(key("a", fmt.Sprint("high", n)), High)
+					q.AddWithPriority(key("a", fmt.Sprint("low", n)), PriorityLow)
+					q.AddWithPriority(key("a", fmt.Sprint("high", n)), PriorityHigh)
 				}
 
 				got := serve(q, time.Second)[:6]
@@ -169,33 +177,39 @@ func TestWhoIsNextAfterKeysHaveHung(t *testing.T) {
 	}{
 		{
 			name:    "an edit does not pay for the new objects that have hung",
-			hanging: []keys{{"new", High, 4}}, waiting: []keys{{"backlog", Normal, 100}}, later: []keys{{"edit", High, 1}},
-			want: map[string]int{"edit": 1, "backlog": 19},
+			hanging: []keys{{"new", PriorityHigh, 4}},
+			waiting: []keys{{"backlog", PriorityNormal, 100}},
+			later:   []keys{{"edit", PriorityHigh, 1}},
+			want:    map[string]int{"edit": 1, "backlog": 19},
 		},
 		{
 			name:    "an edit overtakes a priority that has waited long",
-			hanging: []keys{{"slow", Low, 4}}, waiting: []keys{{"slow", Low, 100}, {"backlog", Normal, 100}},
-			later: []keys{{"edit", High, 1}},
+			hanging: []keys{{"slow", PriorityLow, 4}}, waiting: []keys{{"slow", PriorityLow, 100}, {"backlog", PriorityNormal, 100}},
+			later: []keys{{"edit", PriorityHigh, 1}},
 			want:  map[string]int{"edit": 1, "backlog": 19},
 		},
 		{
 			name:    "Low pays for the time in which it has held up Normal",
-			hanging: []keys{{"slow", Low, 4}}, waiting: []keys{{"backlog", Normal, 100}}, later: []keys{{"slow", Low, 100}},
-			want: map[string]int{"backlog": 20},
+			hanging: []keys{{"slow", PriorityLow, 4}},
+			waiting: []keys{{"backlog", PriorityNormal, 100}},
+			later:   []keys{{"slow", PriorityLow, 100}},
+			want:    map[string]int{"backlog": 20},
 		},
 		{
 			name:    "Low does not pay for the time before Normal arrives",
-			hanging: []keys{{"slow", Low, 1}}, waiting: []keys{{"slow", Low, 100}}, later: []keys{{"backlog", Normal, 100}},
-			want: map[string]int{"backlog": 16, "slow": 4},
+			hanging: []keys{{"slow", PriorityLow, 1}},
+			waiting: []keys{{"slow", PriorityLow, 100}},
+			later:   []keys{{"backlog", PriorityNormal, 100}},
+			want:    map[string]int{"backlog": 16, "slow": 4},
 		},
 		{
 			name:    "a namespace pays for the time in which it has held up another",
-			hanging: []keys{{"a", Low, 4}}, waiting: []keys{{"b", Low, 100}}, later: []keys{{"a", Low, 100}},
+			hanging: []keys{{"a", PriorityLow, 4}}, waiting: []keys{{"b", PriorityLow, 100}}, later: []keys{{"a", PriorityLow, 100}},
 			want: map[string]int{"b": 20},
 		},
 		{
 			name:    "a namespace does not pay while nobody waits",
-			hanging: []keys{{"a", Low, 5}, {"b", Low, 1}}, later: []keys{{"a", Low, 100}, {"c", Low, 100}},
+			hanging: []keys{{"a", PriorityLow, 5}, {"b", PriorityLow, 1}}, later: []keys{{"a", PriorityLow, 100}, {"c", PriorityLow, 100}},
 			want: map[string]int{"a": 10, "c": 10},
 		},
 	}
@@ -252,18 +266,18 @@ func TestNewNamespaceGetsNoCreditForWhatOthersHaveLeft(t *testing.T) {
 				fresh.Add(1)
 			}
 			time.Sleep(time.Second)
-			add(k, Low)
+			add(k, PriorityLow)
 			return Result{}, nil
 		})
-		add(key("hanging", "0"), Low)
+		add(key("hanging", "0"), PriorityLow)
 		for n := range 20 {
-			add(key("old", strconv.Itoa(n)), Low)
+			add(key("old", strconv.Itoa(n)), PriorityLow)
 		}
 		advance(5 * time.Minute)
 
 		old.Store(0)
 		for n := range 20 {
-			add(key("new", strconv.Itoa(n)), Low)
+			add(key("new", strconv.Itoa(n)), PriorityLow)
 		}
 		advance(time.Minute)
 
@@ -279,8 +293,8 @@ func TestKeysThatStartTogetherAreDividedByShares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(t, Options{})
 		for n := range 20 {
-			q.AddWithPriority(key("high", strconv.Itoa(n)), High)
-			q.AddWithPriority(key("low", strconv.Itoa(n)), Low)
+			q.AddWithPriority(key("high", strconv.Itoa(n)), PriorityHigh)
+			q.AddWithPriority(key("low", strconv.Itoa(n)), PriorityLow)
 		}
 		first, _ := q.Get()
 		time.Sleep(time.Second) // High now has the higher charge
@@ -305,15 +319,15 @@ func TestEditThatTriggersItselfStarvesNothing(t *testing.T) {
 		add = withRun(t, 1, func(_ context.Context, k cache.ObjectName) (Result, error) {
 			time.Sleep(time.Second)
 			if k.Name == "edit" {
-				add(k, High)
+				add(k, PriorityHigh)
 			} else {
 				converged <- struct{}{}
 			}
 			return Result{}, nil
 		})
-		add(key("a", "edit"), High)
+		add(key("a", "edit"), PriorityHigh)
 		for n := range 10 {
-			add(key("a", strconv.Itoa(n)), Low)
+			add(key("a", strconv.Itoa(n)), PriorityLow)
 		}
 
 		if got := await(t, converged, 10); got > 171*time.Second {
@@ -332,11 +346,11 @@ func TestAbandonedReconcileIsNoLongerCharged(t *testing.T) {
 		})
 
 		advance(10 * time.Second)
-		if got := q.WorkerSeconds(Normal); got != 10 {
+		if got := q.WorkerSeconds(PriorityNormal); got != 10 {
 			t.Errorf("got %v worker seconds while the reconcile runs, want 10", got)
 		}
 		advance(time.Hour)
-		if got, want := q.WorkerSeconds(Normal), (time.Minute + gracePeriod).Seconds(); got != want {
+		if got, want := q.WorkerSeconds(PriorityNormal), (time.Minute + gracePeriod).Seconds(); got != want {
 			t.Errorf("got %v worker seconds after an hour, want %v: the timeout and the grace period", got, want)
 		}
 	})
@@ -349,9 +363,9 @@ func TestNewObjectPollsAheadOfPeriodicKeys(t *testing.T) {
 		added       Priority // the priority with which the periodic keys are added
 		period, age time.Duration
 	}{
-		{"during a restart", Low, 10 * time.Minute, time.Second},
-		{"while the workers cannot keep up", Low, 10 * time.Second, 10 * time.Minute},
-		{"after the periodic keys were new themselves", High, 10 * time.Second, 10 * time.Minute},
+		{"during a restart", PriorityLow, 10 * time.Minute, time.Second},
+		{"while the workers cannot keep up", PriorityLow, 10 * time.Second, 10 * time.Minute},
+		{"after the periodic keys were new themselves", PriorityHigh, 10 * time.Second, 10 * time.Minute},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -373,7 +387,7 @@ func TestNewObjectPollsAheadOfPeriodicKeys(t *testing.T) {
 				}
 				time.Sleep(test.age + 100*time.Millisecond)
 
-				add(key("a", "new"), High)
+				add(key("a", "new"), PriorityHigh)
 
 				got := await(t, ready, 1)
 				t.Log("five polls took", got)
@@ -419,7 +433,7 @@ func TestRecoveryIsAsFastAsWithAFIFO(t *testing.T) {
 					return Result{}, nil
 				})
 				for n := range 2000 {
-					add(key(strconv.Itoa(n%10), strconv.Itoa(n)), Low)
+					add(key(strconv.Itoa(n%10), strconv.Itoa(n)), PriorityLow)
 				}
 				time.Sleep(time.Until(endOfOutage))
 				return await(t, converged, 2000)
@@ -450,7 +464,7 @@ func TestThroughputIsThatOfAFIFO(t *testing.T) {
 						return Result{RequeueAfter: o.period}, o.err
 					})
 					for n := range 100 {
-						add(key("a", strconv.Itoa(n)), Low)
+						add(key("a", strconv.Itoa(n)), PriorityLow)
 					}
 					return await(t, reconciled, 3000)
 				})
@@ -462,7 +476,7 @@ func TestThroughputIsThatOfAFIFO(t *testing.T) {
 // Ten keys that take 30 s each occupy all workers and are requeued repeatedly. Then 1,000 keys that
 // take 5 ms each arrive in another namespace.
 func TestSlowNeighborDelaysOthersByOneReconcile(t *testing.T) {
-	for _, priority := range []Priority{Low, Normal} {
+	for _, priority := range []Priority{PriorityLow, PriorityNormal} {
 		t.Run(priority.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var add addFunc
@@ -497,7 +511,7 @@ func TestSlowNeighborDelaysOthersByOneReconcile(t *testing.T) {
 // 100 keys that take one second each are queued with Low priority. Meanwhile, 16 other keys are
 // running, and each of their reconciles adds a key in a new namespace.
 func TestStreamOfNewNamespacesStarvesNothing(t *testing.T) {
-	for _, priority := range []Priority{Low, Normal, High} {
+	for _, priority := range []Priority{PriorityLow, PriorityNormal, PriorityHigh} {
 		t.Run(priority.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var add addFunc
@@ -517,7 +531,7 @@ func TestStreamOfNewNamespacesStarvesNothing(t *testing.T) {
 					addInNewNamespace()
 				}
 				for n := range 100 {
-					add(key("old", strconv.Itoa(n)), Low)
+					add(key("old", strconv.Itoa(n)), PriorityLow)
 				}
 
 				if got := await(t, converged, 100); got > 10*time.Minute {
@@ -538,7 +552,7 @@ func TestNamespacesThatComeAndGoLeaveNoMemoryBehind(t *testing.T) {
 		for range more {
 			namespaces++
 			k := key(strconv.Itoa(namespaces), "web")
-			q.AddWithPriority(k, Low)
+			q.AddWithPriority(k, PriorityLow)
 			q.AddWithPriority(k, Priority(namespaces%3))
 			if q.Len() > 100 {
 				k, _ := q.Get()

@@ -347,8 +347,8 @@ func TestBusyKeyIsNeitherSlowedNorReported(t *testing.T) {
 						t.Errorf("got %d reconciles, want at least 100", len(k.outcomes))
 					}
 					for n, o := range k.outcomes {
-						if o.Result != ResultSuccess || o.QueueDuration > 0 {
-							t.Fatalf("reconcile %d: got %q (%s) after %v, want a success at once", n, o.Result, o.Reason, o.QueueDuration)
+						if o.Type != OutcomeSuccess || o.QueueDuration > 0 {
+							t.Fatalf("reconcile %d: got %q (%s) after %v, want a success at once", n, o.Type, o.Reason, o.QueueDuration)
 						}
 					}
 				})

@@ -4,28 +4,23 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/defaults"
 )
 
 // Priority determines how large a share of the workers' time a key gets. See Options.Shares.
 type Priority int
 
 const (
-	// Low is the priority of objects that have not changed recently. It applies to the initial
-	// list, resyncs, retries and Result.RequeueAfter.
-	Low Priority = iota
-	// Normal is the priority of objects whose children or dependencies have changed. It also
-	// applies to retries and requeues within a minute of a change.
-	Normal
-	// High is the priority of changes that a user is waiting for, such as a new object, a new spec
-	// or the start of a deletion.
-	High
-)
-
-// The defaults of Options.Shares.
-const (
-	DefaultHighShare   = 16
-	DefaultNormalShare = 4
-	DefaultLowShare    = 1
+	// PriorityLow is the priority of objects that have not changed recently. It applies to the
+	// initial list, resyncs, retries and Result.RequeueAfter.
+	PriorityLow Priority = iota
+	// PriorityNormal is the priority of objects whose children or dependencies have changed. It
+	// also applies to retries and requeues within a minute of a change.
+	PriorityNormal
+	// PriorityHigh is the priority of changes that a user is waiting for, such as a new object, a
+	// new spec or the start of a deletion.
+	PriorityHigh
 )
 
 // recentChangeWindow is how long after a change a key is requeued with Normal instead of Low
@@ -37,11 +32,11 @@ const recentChangeWindow = time.Minute
 // String returns the name of the priority, such as "High".
 func (p Priority) String() string {
 	switch p {
-	case Low:
+	case PriorityLow:
 		return "Low"
-	case Normal:
+	case PriorityNormal:
 		return "Normal"
-	case High:
+	case PriorityHigh:
 		return "High"
 	}
 	return fmt.Sprintf("Priority(%d)", int(p))
@@ -51,14 +46,14 @@ func (p Priority) String() string {
 func (p Priority) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
 // clamp limits p to the range from Low to High.
-func (p Priority) clamp() Priority { return min(max(p, Low), High) }
+func (p Priority) clamp() Priority { return min(max(p, PriorityLow), PriorityHigh) }
 
 // withDefaultShares returns a copy of shares in which unset priorities have their default share.
 // Negative shares are replaced with 1.
 func withDefaultShares(shares map[Priority]int) map[Priority]int {
 	return map[Priority]int{
-		High:   max(cmp.Or(shares[High], DefaultHighShare), 1),
-		Normal: max(cmp.Or(shares[Normal], DefaultNormalShare), 1),
-		Low:    max(cmp.Or(shares[Low], DefaultLowShare), 1),
+		PriorityHigh:   max(cmp.Or(shares[PriorityHigh], defaults.HighShare), 1),
+		PriorityNormal: max(cmp.Or(shares[PriorityNormal], defaults.NormalShare), 1),
+		PriorityLow:    max(cmp.Or(shares[PriorityLow], defaults.LowShare), 1),
 	}
 }

@@ -18,13 +18,13 @@ import (
 
 func TestOrderOfKeysThatTakeEqualTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, Options{Shares: map[Priority]int{High: 9, Low: 2}})
+		q := newQueue(t, Options{Shares: map[Priority]int{PriorityHigh: 9, PriorityLow: 2}})
 		for n := range 6 {
-			q.AddWithPriority(key("big", fmt.Sprint("low", n)), Low)
-			q.AddWithPriority(key("big", fmt.Sprint("high", n)), High)
+			q.AddWithPriority(key("big", fmt.Sprint("low", n)), PriorityLow)
+			q.AddWithPriority(key("big", fmt.Sprint("high", n)), PriorityHigh)
 		}
-		q.AddWithPriority(key("small", "other-namespace"), High)
-		q.AddWithPriority(key("big", "low5"), High)
+		q.AddWithPriority(key("small", "other-namespace"), PriorityHigh)
+		q.AddWithPriority(key("big", "low5"), PriorityHigh)
 
 		want := []string{
 			"high0", "low0",
@@ -40,9 +40,9 @@ func TestOrderOfKeysThatTakeEqualTime(t *testing.T) {
 
 func TestKeysThatTakeNoTimeAreServedByShares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, Options{Shares: map[Priority]int{High: 5}}) // the defaults are Normal: 4, Low: 1
+		q := newQueue(t, Options{Shares: map[Priority]int{PriorityHigh: 5}}) // the defaults are Normal: 4, Low: 1
 		for n := range 100 {
-			for _, priority := range []Priority{Low, Normal, High} {
+			for _, priority := range []Priority{PriorityLow, PriorityNormal, PriorityHigh} {
 				q.AddWithPriority(key(fmt.Sprint(n), priority.String()), priority)
 			}
 		}
@@ -60,7 +60,7 @@ func TestKeysThatTakeNoTimeAreServedByShares(t *testing.T) {
 }
 
 func TestPriorityOutOfRangeCountsAsTheNearest(t *testing.T) {
-	for added, want := range map[Priority]Priority{High + 1: High, 1 << 30: High, Low - 1: Low} {
+	for added, want := range map[Priority]Priority{PriorityHigh + 1: PriorityHigh, 1 << 30: PriorityHigh, PriorityLow - 1: PriorityLow} {
 		t.Run(added.String(), func(t *testing.T) {
 			q := newQueue(t, Options{Shares: map[Priority]int{added: 3}})
 
@@ -84,8 +84,8 @@ func TestRequeuesHaveNormalPriorityForAMinuteAfterAChange(t *testing.T) {
 		added Priority
 		want  []Priority
 	}{
-		{"an edit", High, []Priority{High, Normal, Normal, Low, Low}},
-		{"the initial list", Low, []Priority{Low, Low, Low, Low, Low}},
+		{"an edit", PriorityHigh, []Priority{PriorityHigh, PriorityNormal, PriorityNormal, PriorityLow, PriorityLow}},
+		{"the initial list", PriorityLow, []Priority{PriorityLow, PriorityLow, PriorityLow, PriorityLow, PriorityLow}},
 	}
 	for _, test := range tests {
 		for _, err := range []error{nil, errDown} {
@@ -116,11 +116,11 @@ func TestRequeuesHaveNormalPriorityForAMinuteAfterAChange(t *testing.T) {
 func TestQueueDurationCountsFromTheLastPriority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := newQueue(t, Options{})
-		q.AddWithPriority(key("a", "web"), Low)
+		q.AddWithPriority(key("a", "web"), PriorityLow)
 		time.Sleep(time.Hour)
-		q.AddWithPriority(key("a", "web"), High)
+		q.AddWithPriority(key("a", "web"), PriorityHigh)
 		time.Sleep(time.Second)
-		q.AddWithPriority(key("a", "web"), High)
+		q.AddWithPriority(key("a", "web"), PriorityHigh)
 		time.Sleep(time.Second)
 
 		q.ProcessNextItem(t.Context(), returning(nil))
@@ -143,7 +143,7 @@ func testRandomCalls(t *testing.T, seeds uint64) {
 			defer peer.ShutDown()
 			var processing []cache.ObjectName
 			for step := range 300 {
-				k, priority := key("a", strconv.Itoa(random.IntN(8))), Low
+				k, priority := key("a", strconv.Itoa(random.IntN(8))), PriorityLow
 				if !isFIFO {
 					k.Namespace, priority = strconv.Itoa(random.IntN(3)), Priority(random.IntN(5)-1)
 				}
@@ -220,11 +220,11 @@ func TestDoneWithoutGetLosesNoKey(t *testing.T) {
 func TestReconciledKeysLeaveNoStateBehind(t *testing.T) {
 	q := newQueue(t, Options{})
 	for _, round := range []string{"first", "second"} {
-		q.AddWithPriority(key("a", "edited"), Low)
-		q.AddWithPriority(key("a", "listed"), Low)
+		q.AddWithPriority(key("a", "edited"), PriorityLow)
+		q.AddWithPriority(key("a", "listed"), PriorityLow)
 		q.Add(key("a", "child-changed"))
 		q.Add(key("a", "child-changed"))
-		q.AddWithPriority(key("a", "edited"), High)
+		q.AddWithPriority(key("a", "edited"), PriorityHigh)
 
 		var got []string
 		for q.Len() > 0 {

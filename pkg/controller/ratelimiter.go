@@ -7,13 +7,6 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-// DefaultBaseDelay and DefaultMaxDelay are the initial and the maximum delay of a Queue's default
-// backoff. For comparison, client-go's default backoff grows from 5 ms to 1000 s.
-const (
-	DefaultBaseDelay = 100 * time.Millisecond
-	DefaultMaxDelay  = 30 * time.Second
-)
-
 // NewCappedRateLimiter returns a rate limiter with per-key exponential backoff. The delay starts at
 // baseDelay and doubles after each failure, up to maxDelay. Random jitter shortens each delay by up
 // to half, so that keys that failed together are not retried together. No delay exceeds maxDelay.

@@ -11,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/defaults"
 )
 
 // The jitter cannot be seeded, so the bounds in this file hold for every value of it, unless a comment says otherwise.
@@ -41,7 +43,7 @@ func TestBackoffAfterAnOutage(t *testing.T) {
 		{
 			name: "our rate limiter in client-go's queue waits for at most 30 seconds",
 			newQueue: func() queue {
-				return workqueue.NewTypedRateLimitingQueue(NewCappedRateLimiter[cache.ObjectName](DefaultBaseDelay, DefaultMaxDelay))
+				return workqueue.NewTypedRateLimitingQueue(NewCappedRateLimiter[cache.ObjectName](defaults.BaseDelay, defaults.MaxDelay))
 			},
 			wantMax: 30 * time.Second,
 		},
@@ -84,8 +86,8 @@ func TestFirstRetryDoesNotDependOnTheNumberOfFailingKeys(t *testing.T) {
 		if got := longestDelay(workqueue.DefaultTypedControllerRateLimiter[int]()); got < 16*time.Minute {
 			t.Errorf("client-go's longest delay is %s, want over 16 minutes", got)
 		}
-		if got := longestDelay(NewCappedRateLimiter[int](DefaultBaseDelay, DefaultMaxDelay)); got > DefaultBaseDelay {
-			t.Errorf("our longest delay is %s, want at most %s", got, DefaultBaseDelay)
+		if got := longestDelay(NewCappedRateLimiter[int](defaults.BaseDelay, defaults.MaxDelay)); got > defaults.BaseDelay {
+			t.Errorf("our longest delay is %s, want at most %s", got, defaults.BaseDelay)
 		}
 	})
 }
@@ -105,7 +107,7 @@ func TestRunRetriesWithCappedBackoffUntilSuccess(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := NewQueue("test", Options{})
-				q.AddWithPriority(key("a", "web"), High)
+				q.AddWithPriority(key("a", "web"), PriorityHigh)
 				run(t, q, func(context.Context, cache.ObjectName) (Result, error) {
 					if len(q.Recent()) < failures {
 						return Result{}, test.err
@@ -129,16 +131,16 @@ func TestRunRetriesWithCappedBackoffUntilSuccess(t *testing.T) {
 }
 
 func TestDelayStaysWithinBoundsAfterManyFailures(t *testing.T) {
-	limiter := NewCappedRateLimiter[string](DefaultBaseDelay, DefaultMaxDelay)
+	limiter := NewCappedRateLimiter[string](defaults.BaseDelay, defaults.MaxDelay)
 	for failure := range 2000 { // enough to overflow both an int64 and a float64 by doubling
-		if got := limiter.When("web"); got <= 0 || got > DefaultMaxDelay {
-			t.Fatalf("got a delay of %s after failure %d, want more than 0 and at most %s", got, failure+1, DefaultMaxDelay)
+		if got := limiter.When("web"); got <= 0 || got > defaults.MaxDelay {
+			t.Fatalf("got a delay of %s after failure %d, want more than 0 and at most %s", got, failure+1, defaults.MaxDelay)
 		}
 	}
 }
 
 func TestJitterSpreadsTheRetriesOfKeysThatFailedTogether(t *testing.T) {
-	limiter := NewCappedRateLimiter[int](DefaultBaseDelay, DefaultMaxDelay)
+	limiter := NewCappedRateLimiter[int](defaults.BaseDelay, defaults.MaxDelay)
 	retriesBySecond := map[time.Duration]int{}
 	for k := range 2000 {
 		for range 10 { // up to the cap

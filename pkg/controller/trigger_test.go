@@ -129,7 +129,7 @@ func TestEachReconcileUnderLoadHasAnEventAsItsTrigger(t *testing.T) {
 	var reconciles, withoutEvent atomic.Int32
 	q := newQueue(t, Options{OnReconcile: func(o Outcome) {
 		reconciles.Add(1)
-		if len(o.Triggers) == 0 || slices.ContainsFunc(o.Triggers, func(t Trigger) bool { return t.Type != TriggerChanged }) {
+		if len(o.Triggers) == 0 || slices.ContainsFunc(o.Triggers, func(t Trigger) bool { return t.Type != "changed" }) {
 			withoutEvent.Add(1)
 		}
 	}})

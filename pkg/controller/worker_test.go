@@ -18,9 +18,9 @@ import (
 )
 
 // countResults returns how many reconciles of a key ended with the given result.
-func countResults(q *Queue, key cache.ObjectName, result ResultType) (count int) {
+func countResults(q *Queue, key cache.ObjectName, result OutcomeType) (count int) {
 	for _, o := range q.Recent() {
-		if o.Key == key && o.Result == result {
+		if o.Key == key && o.Type == result {
 			count++
 		}
 	}
@@ -49,13 +49,13 @@ func TestPanicAndTimeoutAffectOnlyTheirKey(t *testing.T) {
 
 		advance(time.Minute) // the only worker gives up on the hanging key after 31 seconds
 
-		if got := countResults(q, healthy, ResultSuccess); got != 1 {
+		if got := countResults(q, healthy, OutcomeSuccess); got != 1 {
 			t.Errorf("got %d successes for the healthy key, want 1", got)
 		}
-		if got := countResults(q, panicking, ResultPanic); got < 2 {
+		if got := countResults(q, panicking, OutcomePanic); got < 2 {
 			t.Errorf("got %d panics, want at least 2: the key is retried", got)
 		}
-		if got := countResults(q, slow, ResultTimeout); got < 2 {
+		if got := countResults(q, slow, OutcomeTimeout); got < 2 {
 			t.Errorf("got %d timeouts, want at least 2: the key is retried", got)
 		}
 	})
@@ -68,8 +68,8 @@ func TestNilPointerErrorCountsAsPanic(t *testing.T) {
 
 	q.ProcessNextItem(t.Context(), returning((*apierrors.StatusError)(nil)))
 
-	if got := q.Recent()[0]; got.Result != ResultPanic || got.ConsecutiveFailures != 1 {
-		t.Errorf("got result %s and %d failures, want %s and 1", got.Result, got.ConsecutiveFailures, ResultPanic)
+	if got := q.Recent()[0]; got.Type != OutcomePanic || got.ConsecutiveFailures != 1 {
+		t.Errorf("got result %s and %d failures, want %s and 1", got.Type, got.ConsecutiveFailures, OutcomePanic)
 	}
 }
 
@@ -84,11 +84,11 @@ func TestFailedKeyGoesFromProcessingToDelayed(t *testing.T) {
 
 		q.ProcessNextItem(t.Context(), returning(errors.New("connection refused")))
 
-		if stateInCallback != Processing {
-			t.Errorf("got state %s during OnReconcile, want %s", stateInCallback, Processing)
+		if stateInCallback != StateProcessing {
+			t.Errorf("got state %s during OnReconcile, want %s", stateInCallback, StateProcessing)
 		}
-		if got := q.Entries()[0].State; got != Delayed {
-			t.Errorf("got state %s after the reconcile, want %s", got, Delayed)
+		if got := q.Entries()[0].State; got != StateDelayed {
+			t.Errorf("got state %s after the reconcile, want %s", got, StateDelayed)
 		}
 	})
 }

@@ -91,14 +91,14 @@ func (w *workload) run(t *testing.T, start contender) (restart time.Duration, ed
 		})
 
 		for _, o := range w.objects {
-			add(o.key, Low)
+			add(o.key, PriorityLow)
 		}
 		edits = make([]time.Duration, len(w.edits))
 		var users sync.WaitGroup
 		for n, e := range w.edits {
 			users.Go(func() {
 				time.Sleep(e.at)
-				add(e.key, High)
+				add(e.key, PriorityHigh)
 				edits[n] = await(t, edited[e.key], 1)
 			})
 		}

@@ -1,6 +1,7 @@
 package informer
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -136,7 +137,7 @@ func TestNoTimeoutWaivesAConfirmation(t *testing.T) {
 			i.Confirm()
 			advance(time.Hour)
 			i.wantConfirmed(false)
-			if got, want := i.Status().Error, "not confirmed by a consistent read yet"; !strings.HasPrefix(got, want) {
+			if got, want := fmt.Sprint(i.Status().Err), "not confirmed by a consistent read yet"; !strings.HasPrefix(got, want) {
 				t.Errorf("got the status error %q, want %q", got, want)
 			}
 			if got := i.describe("a"); got == notFound {

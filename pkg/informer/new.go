@@ -21,31 +21,33 @@ import (
 // New returns an Informer for objects of type T, with an index by namespace. The informer sends no
 // requests until it is started.
 //
-// New returns an error only if config, the label selector or the shard selector is invalid, or if
-// Options.IdleTimeout or Options.ConsistencyCheckInterval is negative.
+// New returns an error only if config, the label selector or the shard selector is invalid, if
+// Options.IdleTimeout or Options.ConsistencyCheckInterval is negative, or if Options.Sharded is
+// set.
 func New[T Type](config *rest.Config, resource schema.GroupVersionResource, o Options) (*Informer, error) {
-	return NewFor(config, *new(T), resource, o)
-}
-
-// NewFor is like [New], but takes the object type from example instead of a type parameter. example
-// can be a nil pointer of that type. If example is a *metav1.PartialObjectMetadata whose kind is
-// set, the informer sets the same kind on the cached objects.
-func NewFor(config *rest.Config, example Object, resource schema.GroupVersionResource, o Options) (*Informer, error) {
-	informers, err := NewForNamespaces(config, example, resource, []string{o.Namespace}, o)
+	namespaces := []string{o.Namespace}
+	o.Namespace = ""
+	informers, err := NewForNamespaces(config, *new(T), resource, namespaces, o)
 	if err != nil {
 		return nil, err
 	}
 	return informers[0], nil
 }
 
-// NewForNamespaces is like [NewFor], but returns one Informer for each of the given namespaces,
-// sorted by namespace. The namespaces must be distinct. o.Namespace is ignored.
+// NewForNamespaces is like [New], but returns one Informer for each of the given namespaces,
+// sorted by namespace. The namespaces must be distinct, and o.Namespace must be empty.
+//
+// The objects have the type of example, which can be a nil pointer. If example is a
+// *metav1.PartialObjectMetadata whose kind is set, the cached objects get the same kind.
 //
 // Up to 50 of the informers share one connection to the API server. The connection is closed
 // permanently when the last running informer on it stops. Therefore, run all of the informers with
 // the same context.
 func NewForNamespaces(config *rest.Config, example Object, resource schema.GroupVersionResource, namespaces []string,
 	o Options) (informers []*Informer, _ error) {
+	if o.Namespace != "" {
+		return nil, fmt.Errorf("informer for %v: the option Namespace has no effect here: leave it unset", resource.GroupResource())
+	}
 	o, config = o.withDefaults(), rest.CopyConfig(config)
 	namespaces = slices.Sorted(slices.Values(namespaces))
 	for sameConnection := range slices.Chunk(namespaces, apiserver.MaxClients) {

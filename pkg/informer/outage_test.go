@@ -120,7 +120,7 @@ func TestRelistsAreSteadyAndReportedWhileWatchesFail(t *testing.T) {
 				t.Errorf("got %d lists, want at most %d", got, limit)
 			}
 			wantGapsAtMost(t, pollInterval, "lists", server.times(listRequest))
-			if i.Status().Error == "" {
+			if i.Status().Err == nil {
 				t.Error("got no status error, want the cache reported as stale")
 			}
 		})
@@ -168,7 +168,7 @@ func TestRelistsTakeThePlaceOfThrottledWatches(t *testing.T) {
 			if got, limit := len(lists), 1+int(time.Hour/c.minGap); got > limit {
 				t.Errorf("got %d lists, want at most %d", got, limit)
 			}
-			if i.Status().Error == "" {
+			if i.Status().Err == nil {
 				t.Error("got no status error, want the cache reported as stale")
 			}
 		})
@@ -236,7 +236,7 @@ func TestFailedPollForAMissingCRDStopsNothing(t *testing.T) {
 			failures.Store(1000)
 			advance(outage)
 			i.wantConfirmed(true)
-			if i.Status().Error == "" {
+			if i.Status().Err == nil {
 				t.Error("got no status error after 10 minutes of failed polls, want one")
 			}
 		})

@@ -71,7 +71,6 @@ func (o Options) validateForListerWatcher() error {
 	}{
 		{"Indexers", len(o.Indexers) > 0, "pass the indexers to client-go's informer"},
 		{"ResyncPeriod", o.ResyncPeriod != 0, "pass the period to client-go's informer"},
-		{"Sharded", o.Sharded, "select the shard with Options.LabelSelector"},
 		{"Optional", o.Optional, useNew},
 		{"NotifyUndecodable", o.NotifyUndecodable, useNew},
 		{"Monitor", o.Monitor != nil, useNew},
@@ -138,16 +137,11 @@ func (lw *ListerWatcher) Watch(o metav1.ListOptions) (watch.Interface, error) {
 	return lw.WatchWithContext(context.Background(), o)
 }
 
-// IsWatchListSemanticsUnSupported returns true, which makes a Reflector get the initial objects
-// from a list instead of a watch.
-func (*ListerWatcher) IsWatchListSemanticsUnSupported() bool { return true }
-
 func (lw *ListerWatcher) withLogger(ctx context.Context) context.Context {
 	return klog.NewContext(ctx, lw.source.logger(ctx, lw.cluster))
 }
 
-// validateListOptions rejects the requests that a ListerWatcher cannot serve. They occur if the
-// caller wraps the ListerWatcher, for example in a cache.ListWatch.
+// validateListOptions rejects the requests that a ListerWatcher cannot serve.
 func validateListOptions(o metav1.ListOptions) error {
 	if o.LabelSelector != "" || o.FieldSelector != "" || o.ShardSelector != "" {
 		return errors.New("a selector in ListOptions is not supported: pass the selector to NewListerWatcher")

@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -17,7 +18,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
-	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
 // The process is allowed to list blogs, whose CRD is not installed. It is not allowed to list
@@ -159,7 +159,11 @@ func (f *fixture) waitForReady(name, reason, message string) {
 		if err != nil {
 			return err
 		}
-		got := meta.FindStatusCondition(status.Conditions(d), "Ready")
+		var decoded definition
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(d.Object, &decoded); err != nil {
+			return err
+		}
+		got := meta.FindStatusCondition(decoded.Status.Conditions, "Ready")
 		if got == nil || got.ObservedGeneration != d.GetGeneration() || got.Reason != reason || !strings.Contains(got.Message, message) {
 			return fmt.Errorf("got %v, want generation %d, the reason %s and %q in the message", got, d.GetGeneration(), reason, message)
 		}

@@ -27,7 +27,7 @@ func TestLifeOfACluster(t *testing.T) {
 	}
 	waitForNoConnection := func(c cluster) {
 		poll.Eventually(t, "the connections to close", func() error {
-			if got := c.proxy.OpenConnections(); got != 0 {
+			if got := c.proxy.Counts().OpenConnections; got != 0 {
 				return fmt.Errorf("got %d, want 0", got)
 			}
 			return nil
@@ -65,7 +65,7 @@ func TestLifeOfACluster(t *testing.T) {
 
 	t.Log("A deleted Secret leaves no connection, metric series or controller.")
 	h.must(contains(h.metrics(), moved.staleSeries(0)))
-	if moved.proxy.OpenConnections() == 0 {
+	if moved.proxy.Counts().OpenConnections == 0 {
 		t.Error("got no connection to a cluster that is in use, want some")
 	}
 	h.must(h.kube.CoreV1().Secrets(fleetNamespace).Delete(t.Context(), "east", metav1.DeleteOptions{}))

@@ -42,7 +42,8 @@ func TestMinimalSteps(t *testing.T) {
 			{"configure", "spec ports #80/UDP", `{name: quic, port: 80, protocol: UDP}`}, reconcile, {"patch", "spec ports #80/TCP", ``},
 		}},
 		"a TCP port is restored next to an SCTP port with the same number": {"services", []step{
-			{"configure", "spec ports #80/SCTP", `{name: s, port: 80, protocol: SCTP}`}, reconcile, {"patch", "spec ports #80/TCP name", `b`},
+			{"configure", "spec ports #80/SCTP", `{name: s, port: 80, protocol: SCTP}`}, reconcile,
+			{"patch", "spec ports #80/TCP name", `b`},
 		}},
 		"a custom resource keeps an empty protocol": {"gadgets", []step{
 			{"configure", "spec values", `{ports: [{port: 80, protocol: ""}]}`},

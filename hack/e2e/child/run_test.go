@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
+	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
@@ -201,11 +202,16 @@ func (b *bench) play(steps []step) finding {
 }
 
 func (r *run) newSet() *child.Set[object] {
-	// The informer never starts, so it can also stand in for the informer of the owners.
-	return child.NewSet(ownerKind, r.cached, r.cached, child.Dynamic(r.setClient, meta.RESTScopeNamespace), fieldManager)
+	// The Set shares r.cached, because it requests an informer with the same options.
+	owners := shared.Namespaced[*corev1.ServiceAccount](r.cached.Scope(), ownerKind.GroupVersion().WithResource("serviceaccounts"),
+		informer.Options{})
+	queue := controller.NewQueue("", controller.Options{})
+	queue.ShutDown()
+	owner := child.NewOwner(owners, queue, nil, fieldManager)
+	return child.NewSet(owner, r.resource, child.Dynamic(r.setClient, meta.RESTScopeNamespace), child.Options{})
 }
 
-// syncCache caches as little of the child as TrimMetadata allows, and returns the whole child.
+// syncCache caches as little of the child as NewTrimmer allows, and returns the whole child.
 func (r *run) syncCache() object {
 	live := r.get(r.subject)
 	if live == nil {
@@ -213,7 +219,7 @@ func (r *run) syncCache() object {
 		return nil
 	}
 	trimmed := live.DeepCopy()
-	child.NewTrimmer().TrimMetadata(trimmed)
+	child.NewTrimmer()(trimmed)
 	if !strings.Contains(r.resource.Group, ".") {
 		trimmed.Object = map[string]any{"metadata": trimmed.Object["metadata"]}
 	}
@@ -332,7 +338,8 @@ func (r *run) reconcile(startStale bool) finding {
 	default:
 		got, want := comparedLeaves(after), comparedLeaves(twin)
 		if paths := differences(got, want); len(paths) > 0 {
-			return finding{differs, paths[0], fmt.Sprintf("got %v, want %v", got[paths[0]], want[paths[0]]), r.limitOfDifference(paths, got, want)}
+			detail := fmt.Sprintf("got %v, want %v", got[paths[0]], want[paths[0]])
+			return finding{differs, paths[0], detail, r.limitOfDifference(paths, got, want)}
 		}
 	}
 	r.accepted = r.desired

@@ -56,7 +56,7 @@ func (test loopCase) runInTime(t *testing.T) {
 	removeCause()
 	limit := 5 * time.Second // This is one delay and a margin.
 	if strings.Contains(test.want, "It also fails") {
-		limit += controller.DefaultMaxDelay
+		limit += 30 * time.Second
 	}
 	repaired, err := e2e.TimeUntil(limit, c.isRepaired)
 	c.Check(fmt.Sprintf("the child, %s after the cause has gone", limit), err)

@@ -248,7 +248,7 @@ func TestLoopIsNamedAndEnds(t *testing.T) {
 	for name, test := range loopCases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			shortBackoff := controller.NewCappedRateLimiter[cache.ObjectName](controller.DefaultBaseDelay, time.Second)
+			shortBackoff := controller.NewCappedRateLimiter[cache.ObjectName](100*time.Millisecond, time.Second)
 			c, removeCause := test.start(e2e.NewFixture(t, e2e.SharedControlPlane(t)), controller.Options{RateLimiter: shortBackoff})
 			poll.Eventually(t, "the loop to be named", func() error { return test.isReported(c) })
 			removeCause()
@@ -349,10 +349,10 @@ func TestLoopShowsNoDataOfASecret(t *testing.T) {
 		_, err := secrets.Patch(ctx, "web", types.ApplyPatchType, manifest, metav1.PatchOptions{FieldManager: "rotator"})
 		return controller.Result{}, err
 	}
-	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
 		primary := shared.Namespaced[*corev1.Secret](scope, e2e.SecretResource, informer.Options{})
 		primary.AddEventHandler(queue.EnqueueSelf())
-		return primary, rotate
+		return primary, rotate, nil
 	}
 	f.Must(m.Add(t.Context(), "rotator", controller.Options{}, setUp))
 	logger := ktesting.NewLogger(ktesting.NopTL{}, ktesting.NewConfig(ktesting.Verbosity(4), ktesting.BufferLogs(true)))

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	_ "net/http/pprof" // as in cmd/controller
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -218,7 +217,7 @@ func TestExplainWhoMayAsk(t *testing.T) {
 		{"GET", "http://localhost:8082/", "Sec-Fetch-Site: cross-site", 200, "<!doctype html>"}, // a link
 		{"GET", "http://127.0.0.1:8082/debug/explain", "Accept: application/json", 200, `"Verdict":"unknown"`},
 		{"GET", "http://[::1]/debug/queue?format=json", "", 200, `"Kind":"applicationroutes.networking.tejo.dev"`},
-		{"GET", "http://localhost:8082/debug/pprof/cmdline", "", 200, "explain.test"},
+		{"GET", "http://localhost:8082/debug/pprof/goroutine?debug=2", "", 200, "TestExplainWhoMayAsk"},
 		{"POST", "http://localhost:8082/debug/run", "Sec-Fetch-Site: same-origin", 404, `/web": there is no such object`},
 
 		{"GET", "http://rebound.example:8082/", "", 403, "must be localhost or an IP address"},

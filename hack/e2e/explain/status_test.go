@@ -27,9 +27,7 @@ func TestStatusAndExplainOfANode(t *testing.T) {
 	update := func(change func(*corev1.Node)) *corev1.Node {
 		node, err := client.Get(t.Context(), f.Namespace, metav1.GetOptions{})
 		f.Must(err)
-		changed := node.DeepCopy()
-		change(changed)
-		f.Must(status.Update(t.Context(), client, events, node, changed))
+		f.Must(status.Update(t.Context(), client, events, node, change))
 		node, err = client.Get(t.Context(), f.Namespace, metav1.GetOptions{})
 		f.Must(err)
 		return node

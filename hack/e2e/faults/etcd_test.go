@@ -23,12 +23,19 @@ func TestAPIServerLosesEtcd(t *testing.T) {
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
 	e2e.InstallCRDs(t, f.ControlPlane)
 	resources := []schema.GroupVersionResource{installKinds(f, 1)[0], e2e.ConfigMapResource}
-	failing, err := f.ControlPlane.AddPeer(t.Context())
+	var toEtcd *etcdProxy
+	failing, _, err := f.ControlPlane.AddPeer(t.Context(), func(etcd string) string {
+		var err error
+		toEtcd, err = newEtcdProxy(etcd)
+		f.Must(err)
+		t.Cleanup(toEtcd.close)
+		return toEtcd.listener.Addr().String()
+	})
 	f.Must(err)
 
 	// All clients first connect to the API server that will fail. balancer later sends new
 	// connections to the healthy server, but deadEnd does not.
-	balancer, deadEnd := f.StartProxy(failing.Config()), f.StartProxy(failing.Config())
+	balancer, deadEnd := f.StartProxy(failing), f.StartProxy(failing)
 	controller := f.RunBinary(f.KubeconfigOf(balancer.Config()))
 	f.CreateApp()
 	e2e.Await(t, "the first rollout", deploymentHasImage(f, "web", "web:1"))
@@ -39,7 +46,7 @@ func TestAPIServerLosesEtcd(t *testing.T) {
 	stuck := startInformers(f, steadwatch, deadEnd.Config(), resources, f.Namespace)
 
 	f.Must(balancer.Route(f.ControlPlane.Config()))
-	failing.CutEtcd()
+	toEtcd.setCut(true)
 	f.PatchApp(`{"image": "web:2"}`)
 	_, err = objects(f, resources[0]).Create(t.Context(), newObject(resources[0], "change"), metav1.CreateOptions{})
 	f.Must(err)
@@ -69,7 +76,7 @@ func TestAPIServerLosesEtcd(t *testing.T) {
 		f.Check("the report while etcd is still lost", reportsError(i)())
 	}
 
-	failing.HealEtcd()
+	toEtcd.setCut(false)
 	for n, resource := range resources {
 		expect("with etcd back, the cache of "+resource.Resource+" is current and not reported", 2*time.Minute, func() error {
 			return errors.Join(
@@ -85,7 +92,7 @@ func TestAPIServerLosesEtcd(t *testing.T) {
 func reportsError(i cache.SharedIndexInformer) func() error {
 	return func() error {
 		if reportedError(i) == "" {
-			return errors.New("got an empty Status().Error, want a reason")
+			return errors.New("got an empty Status().Err, want a reason")
 		}
 		return nil
 	}

@@ -127,7 +127,7 @@ func plainReplica(f *e2e.Fixture, config *rest.Config) replica {
 	m, err := manager.New(o)
 	f.Must(err)
 	deployments := kubernetes.NewForConfigOrDie(m.Config).AppsV1().Deployments(f.Namespace)
-	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc) {
+	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
 		apps := shared.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, informer.Options{})
 		configs := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
 		apps.AddEventHandler(q.EnqueueSelf())
@@ -144,7 +144,7 @@ func plainReplica(f *e2e.Fixture, config *rest.Config) replica {
 			deployment := fmt.Appendf(nil, plainDeployment, app.Spec.Image, configMap.Data["key"])
 			_, err = deployments.Patch(ctx, key.Name, types.ApplyPatchType, deployment, metav1.PatchOptions{FieldManager: "plain"})
 			return controller.Result{}, err
-		}
+		}, nil
 	}
 	f.Must(m.Add(f.Context(), "webapp", controller.Options{}, setUp))
 

@@ -120,10 +120,13 @@ func startInformers(f *e2e.Fixture, of library, config *rest.Config, resources [
 	return informers
 }
 
-// reportedError returns Status().Error for a Steadwatch informer, and "" for a client-go informer.
+// reportedError returns Status().Err for a Steadwatch informer, and "" for a client-go informer.
 func reportedError(i cache.SharedIndexInformer) string {
 	if ours, ok := i.(*informer.Informer); ok {
-		return ours.Status().Error
+		if err := ours.Status().Err; err != nil {
+			return err.Error()
+		}
+		return ""
 	}
 	return ""
 }
@@ -156,7 +159,7 @@ func injectFaults(ctx context.Context, proxy *faultproxy.Proxy, random *rand.Ran
 	}
 	faults := []func(){
 		proxy.CutConnections,
-		func() { proxy.EndWatches("") },
+		func() { proxy.Add(faultproxy.Rule{OpenWatchesOnly: true, Status: http.StatusOK}) },
 		func() { proxy.ExpireWatches("") },
 		func() { proxy.Add(faultproxy.Rule{OpenWatchesOnly: true, Freeze: true}) }, // permanently, so the client must reopen the watches
 		func() { during(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true}) },

@@ -62,7 +62,7 @@ func TestHistory(t *testing.T) {
 	t.Logf("-seed=%d", *e2e.Seed)
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
 	resource := installKinds(f, 1)[0]
-	peer, err := f.ControlPlane.AddPeer(t.Context())
+	peer, restartPeer, err := f.ControlPlane.AddPeer(t.Context(), nil)
 	f.Must(err)
 	finishHistory := recordHistory(f, resource)
 
@@ -72,7 +72,7 @@ func TestHistory(t *testing.T) {
 	var writers []*historyWriter
 	for n, of := range []library{steadwatch, steadwatch, clientGo} {
 		proxy := f.StartProxy(f.ControlPlane.Config())
-		f.Must(proxy.Route(peer.Config(), f.ControlPlane.Config()))
+		f.Must(proxy.Route(peer, f.ControlPlane.Config()))
 		w := newHistoryWriter(f, of, proxy.Config(), resource)
 		writers = append(writers, w)
 		stream := func(which int) *rand.Rand { return rand.New(rand.NewPCG(*e2e.Seed, uint64(10*n+which))) }
@@ -82,7 +82,7 @@ func TestHistory(t *testing.T) {
 		running.Go(func() { w.keepWriting(ctx, stream(2)) })
 	}
 	sleep(ctx, *historyDuration/2)
-	f.Check("restart an API server", peer.Restart(t.Context()))
+	f.Check("restart an API server", restartPeer())
 	running.Wait()
 
 	for n, w := range writers {

@@ -77,7 +77,7 @@ func TestHostileObjects(t *testing.T) {
 	for n, i := range append(watching, start()...) {
 		poll.Eventually(t, fmt.Sprint("informer ", n), func() error {
 			_, found, _ := i.GetIndexer().GetByKey(f.Namespace + "/the-last")
-			if s := i.Status(); !found || s.Objects != 3 || s.Error != "" {
+			if s := i.Status(); !found || s.Objects != 3 || s.Err != nil {
 				return fmt.Errorf("got found=%t for the last object and the status %+v, want all 3 objects and no error", found, s)
 			}
 			return nil
@@ -229,7 +229,7 @@ func TestResourceWithoutVersion(t *testing.T) {
 	i := e2e.SyncedInformer[*corev1.ComponentStatus](f, config, corev1.SchemeGroupVersion.WithResource("componentstatuses"),
 		informer.Options{ConsistencyCheckInterval: time.Second})
 	poll.Eventually(t, "two relists", func() error {
-		if s := i.Status(); s.Error != "" || s.Objects == 0 {
+		if s := i.Status(); s.Err != nil || s.Objects == 0 {
 			t.Fatalf("got the status %+v, want objects and no error", s)
 		}
 		if got := watches.Load(); got < 3 {

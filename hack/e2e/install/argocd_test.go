@@ -36,7 +36,7 @@ func TestArgoCDHealthCheck(t *testing.T) {
 	} {
 		var conditions []metav1.Condition
 		if test.state != (status.State{}) {
-			status.Set(&conditions, test.observedGeneration, test.state, status.State{})
+			status.Set(&conditions, test.observedGeneration, test.state)
 		}
 		app, route := &platform.WebApp{}, &networking.ApplicationRoute{}
 		app.Generation, app.Status.ObservedGeneration, app.Status.Conditions = 2, test.observedGeneration, conditions

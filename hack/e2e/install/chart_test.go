@@ -55,7 +55,7 @@ func comparableObjects(t *testing.T, manifests []byte) map[string]any {
 // The chart's templates and the kustomizations are written separately. This test keeps them from drifting apart.
 func TestChartMatchesKustomize(t *testing.T) {
 	t.Parallel()
-	helm := controlplane.Helm(t)
+	helm := controlplane.Binary(t, "helm")
 	e2e.Output(t, exec.Command(helm, "lint", "--strict", chart, chartImage))
 	components, err := fs.Glob(os.DirFS("../../.."), "manifests/components/*") // so that a new one needs a value in the chart
 	if err != nil {
@@ -129,7 +129,7 @@ patches:
 
 func TestChartRejectsInvalidValues(t *testing.T) {
 	t.Parallel()
-	helm := controlplane.Helm(t)
+	helm := controlplane.Binary(t, "helm")
 	for value, want := range map[string]string{
 		"replicas=two":                "replicas",
 		"replicaCount=3":              "replicaCount",
@@ -168,7 +168,7 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 // kwok only pretends to run the chart's pods, so the test runs the binary with their flags and service account.
 func TestChartLifecycle(t *testing.T) {
 	t.Parallel()
-	program := controlplane.Helm(t)
+	program := controlplane.Binary(t, "helm")
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
 	helm := func(args ...string) {
 		t.Helper()
@@ -232,7 +232,7 @@ func TestChartLifecycle(t *testing.T) {
 // test runs that command.
 func TestHelmCommandOfTheRunbooks(t *testing.T) {
 	t.Parallel()
-	helm := controlplane.Helm(t)
+	helm := controlplane.Binary(t, "helm")
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
 	bin := t.TempDir()
 	f.Must(os.Symlink(helm, bin+"/helm"))

@@ -16,7 +16,7 @@ import (
 // TestRelease builds a release twice, in different directories and with different umasks, and checks that its parts
 // agree with each other and with "make deploy".
 func TestRelease(t *testing.T) {
-	helm, repository := controlplane.Helm(t), startRegistry(t)+"/steadwatch"
+	helm, repository := controlplane.Binary(t, "helm"), startRegistry(t)+"/steadwatch"
 	release := func(umask string) string {
 		const script = `umask $1; cp -r Makefile LICENSE go.* cmd hack manifests pkg "$2"
 			make -C "$2" release VERSION=v1.2.3 IMAGE=$3`

@@ -43,7 +43,7 @@ spec: {hard: {requests.cpu: 4, requests.memory: 4Gi, limits.cpu: 4, limits.memor
 	f.WaitForCondition("Stalled", "True FailedCreate")
 
 	t.Run("helm install --wait", func(t *testing.T) {
-		helm := controlplane.Helm(t)
+		helm := controlplane.Binary(t, "helm")
 		chart := t.TempDir()
 		f.Must(os.CopyFS(chart, fstest.MapFS{
 			"Chart.yaml": {Data: []byte("apiVersion: v2\nname: web\nversion: 1.0.0")},

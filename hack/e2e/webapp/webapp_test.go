@@ -76,7 +76,7 @@ func TestConfigMap(t *testing.T) {
 	f.WaitForCondition("Ready", "False ConfigMapMissing")
 	f.Settle()
 	for _, e := range f.Controllers.Apps.Queue.Entries() {
-		if e.State == controller.Delayed || e.Last.ConsecutiveFailures > 0 {
+		if e.State == controller.StateDelayed || e.Last.ConsecutiveFailures > 0 {
 			t.Errorf("got the queue entry %+v, want neither an error nor a requeue for a missing ConfigMap", e)
 		}
 	}

@@ -124,9 +124,9 @@ func (c *Controller) gatewayOf(route *v1alpha1.ApplicationRoute) cache.ObjectNam
 // returns "" if no CRD is missing.
 func (c *Controller) missingCRD(route *v1alpha1.ApplicationRoute) string {
 	switch {
-	case c.httpRoutes.CRDNotInstalled():
+	case c.ownedHTTPRoutes.Informer().CRDNotInstalled():
 		return httpRouteCRD
-	case route.Spec.TLSSecret != "" && c.listenerSets.CRDNotInstalled():
+	case route.Spec.TLSSecret != "" && c.ownedListenerSets.Informer().CRDNotInstalled():
 		return listenerSetCRD
 	}
 	return ""

@@ -5,7 +5,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -30,7 +29,7 @@ func trimMetadataAndSetKind(kind string) func(informer.Object) {
 // childTrimmer provides the informer transform that drops unneeded fields from HTTPRoutes and
 // ListenerSets before they are cached.
 type childTrimmer struct {
-	metadata *child.Trimmer
+	metadata func(informer.Object)
 }
 
 // trimChild trims an HTTPRoute or a ListenerSet before it is cached. If an ApplicationRoute
@@ -38,7 +37,7 @@ type childTrimmer struct {
 // the identifying metadata, such as the name and the UID.
 func (t childTrimmer) trimChild(o informer.Object) {
 	if ref := metav1.GetControllerOfNoCopy(o); ref != nil && ref.Kind == kind.Kind {
-		t.metadata.TrimMetadata(o)
+		t.metadata(o)
 		return
 	}
 	switch o := o.(type) {

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,7 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
@@ -49,8 +52,8 @@ func diagnoseWebApp(app *v1alpha1.WebApp, entry controller.Entry) diagnosis {
 func TestDiagnoseStatus(t *testing.T) {
 	const notReported = "the controller has not reported on the latest version yet"
 	requeued := func(reason string) controller.Entry {
-		last := controller.Outcome{Result: controller.ResultRequeueAfter, Reason: reason}
-		return controller.Entry{State: controller.Delayed, Last: last}
+		last := controller.Outcome{Type: controller.OutcomeRequeueAfter, Reason: reason}
+		return controller.Entry{State: controller.StateDelayed, Last: last}
 	}
 	outdated := ready
 	outdated.ObservedGeneration--
@@ -88,7 +91,7 @@ func TestDiagnoseStatus(t *testing.T) {
 		{
 			name:  "no conditions, queued",
 			app:   webApp("web"),
-			entry: controller.Entry{State: controller.Queued},
+			entry: controller.Entry{State: controller.StateQueued},
 			want:  diagnosis{Verdict: progressing, Stage: atQueue, Why: notReported, Do: doWait},
 		},
 		{
@@ -105,7 +108,7 @@ func TestDiagnoseStatus(t *testing.T) {
 		{
 			name:  "Ready for an older generation",
 			app:   webApp("web", outdated),
-			entry: controller.Entry{State: controller.Queued},
+			entry: controller.Entry{State: controller.StateQueued},
 			want:  diagnosis{Verdict: progressing, Stage: atQueue, Why: notReported, Do: doWait},
 		},
 		{
@@ -169,14 +172,14 @@ func TestDiagnoseFailedReconcile(t *testing.T) {
 	tests := []struct {
 		name   string
 		app    *v1alpha1.WebApp
-		result controller.ResultType
+		result controller.OutcomeType
 		reason string
 		want   diagnosis
 	}{
 		{
 			name:   "an error outranks Ready, and is escaped",
 			app:    webApp("web", ready),
-			result: controller.ResultError, reason: "no route (e.g. down)\nand more",
+			result: controller.OutcomeError, reason: "no route (e.g. down)\nand more",
 			want: diagnosis{
 				Verdict: retrying, Stage: atWorker,
 				Why: `no route (e.g. down)\nand more`,
@@ -186,19 +189,19 @@ func TestDiagnoseFailedReconcile(t *testing.T) {
 		{
 			name:   "an error of a Degraded object",
 			app:    webApp("web", notReady, isTrue("Degraded")),
-			result: controller.ResultError, reason: "forbidden",
+			result: controller.OutcomeError, reason: "forbidden",
 			want: diagnosis{Verdict: blocked, Stage: atWorker, Why: "forbidden", Do: doFixCause},
 		},
 		{
 			name:   "a rejected write, whose message gives advice",
 			app:    webApp("web"),
-			result: controller.ResultBlocked, reason: "taken. Choose another name.",
+			result: controller.OutcomeBlocked, reason: "taken. Choose another name.",
 			want: diagnosis{Verdict: blocked, Stage: atWorker, Why: "taken. Choose another name.", Do: doFixCause},
 		},
 		{
 			name:   "a terminal error",
 			app:    webApp("web"),
-			result: controller.ResultTerminal, reason: "bad schedule",
+			result: controller.OutcomeTerminal, reason: "bad schedule",
 			want: diagnosis{
 				Verdict: blocked, Stage: atWorker,
 				Why: "bad schedule",
@@ -208,37 +211,37 @@ func TestDiagnoseFailedReconcile(t *testing.T) {
 		{
 			name:   "a panic is shown without its stack",
 			app:    webApp("web"),
-			result: controller.ResultPanic, reason: "panic: bug\ngoroutine 1",
+			result: controller.OutcomePanic, reason: "panic: bug\ngoroutine 1",
 			want: diagnosis{Verdict: broken, Stage: atWorker, Why: "panic: bug", Do: doReadLog},
 		},
 		{
 			name:   "a timeout",
 			app:    webApp("web"),
-			result: controller.ResultTimeout, reason: "reconcile timed out",
+			result: controller.OutcomeTimeout, reason: "reconcile timed out",
 			want: diagnosis{Verdict: broken, Stage: atWorker, Why: "reconcile timed out", Do: doReadLog},
 		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			last := controller.Outcome{Result: test.result, Reason: test.reason, ConsecutiveFailures: 1}
-			checkDiagnosis(t, diagnoseWebApp(test.app, controller.Entry{State: controller.Delayed, Last: last}), test.want)
+			last := controller.Outcome{Type: test.result, Reason: test.reason, ConsecutiveFailures: 1}
+			checkDiagnosis(t, diagnoseWebApp(test.app, controller.Entry{State: controller.StateDelayed, Last: last}), test.want)
 		})
 	}
 }
 
 func TestDiagnoseLoop(t *testing.T) {
-	changed := controller.Trigger{Type: controller.TriggerChanged}
+	changed := controller.Trigger{Type: "changed"}
 	for advice, test := range map[string]struct {
 		loop controller.Loop
 		want verdict
 	}{
 		"If the field holds a timestamp":     {controller.Loop{Trigger: changed, OwnWrite: true}, broken},
 		"Make sure that only one of the two": {controller.Loop{Trigger: changed}, blocked},
-		"The controller itself may be":       {controller.Loop{Trigger: controller.Trigger{Type: controller.TriggerDeleted}}, blocked},
+		"The controller itself may be":       {controller.Loop{Trigger: controller.Trigger{Type: "deleted"}}, blocked},
 	} {
-		last := controller.Outcome{Result: controller.ResultLoop, Reason: "hot loop", Loop: &test.loop, ConsecutiveFailures: 1}
+		last := controller.Outcome{Type: controller.OutcomeLoop, Reason: "hot loop", Loop: &test.loop, ConsecutiveFailures: 1}
 
-		got := diagnoseWebApp(webApp("web", ready), controller.Entry{State: controller.Delayed, Last: last})
+		got := diagnoseWebApp(webApp("web", ready), controller.Entry{State: controller.StateDelayed, Last: last})
 
 		if got.Verdict != test.want || got.Why != "hot loop" || !strings.HasPrefix(got.Do, advice) {
 			t.Errorf("got %+v, want the verdict %s, the reason of the outcome, and the advice %q", got, test.want, advice)
@@ -248,7 +251,7 @@ func TestDiagnoseLoop(t *testing.T) {
 
 func TestDiagnoseReconcileThatIgnoresItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // the cause has a duration in seconds
-		entry := controller.Entry{State: controller.Processing, Since: time.Now(), Due: time.Now().Add(15 * time.Minute)}
+		entry := controller.Entry{State: controller.StateProcessing, Since: time.Now(), Due: time.Now().Add(15 * time.Minute)}
 		time.Sleep(time.Hour)
 
 		want := diagnosis{
@@ -274,7 +277,7 @@ func TestDiagnoseCaches(t *testing.T) {
 	}{
 		{
 			name:    "a stale cache is named, without the URL of the request",
-			watches: []informer.Status{{Resource: "webapps"}, {Resource: "services", Error: `Get "https://apiserver": EOF`}},
+			watches: []informer.Status{{Resource: "webapps"}, {Resource: "services", Err: errors.New(`Get "https://apiserver": EOF`)}},
 			want: diagnosis{
 				Verdict: broken, Stage: atWatch,
 				Why: "the cache of services is stale: EOF",
@@ -288,7 +291,7 @@ func TestDiagnoseCaches(t *testing.T) {
 		},
 		{
 			name:    "the namespace is not watched",
-			watches: []informer.Status{{Resource: "webapps", Namespace: "test", Error: "forbidden"}, {Resource: "nodes"}},
+			watches: []informer.Status{{Resource: "webapps", Namespace: "test", Err: errors.New("forbidden")}, {Resource: "nodes"}},
 			want: diagnosis{
 				Verdict: unknown, Stage: atWatch,
 				Why: "this controller does not watch namespace prod",
@@ -334,8 +337,10 @@ func TestConvergedAndProgressingNeedEvidence(t *testing.T) {
 		observed       int64
 		want           verdict
 	}{
-		"reconciled":                       {needsReconcile: needs(false, 0), want: converged},
-		"not reconciled, but queued":       {needsReconcile: needs(true, time.Hour), state: controller.Queued, observed: 2, want: progressing},
+		"reconciled": {needsReconcile: needs(false, 0), want: converged},
+		"not reconciled, but queued": {
+			needsReconcile: needs(true, time.Hour), state: controller.StateQueued, observed: 2, want: progressing,
+		},
 		"not reconciled for a moment":      {needsReconcile: needs(true, 0), observed: 2, want: unknown},
 		"not reconciled for long":          {needsReconcile: needs(true, time.Hour), observed: 2, want: broken},
 		"an old status, nothing pending":   {needsReconcile: needs(false, 0), observed: 1, want: unknown},
@@ -350,5 +355,12 @@ func TestConvergedAndProgressingNeedEvidence(t *testing.T) {
 		if got := s.diagnose(key, app, diagnosis{}); got.Verdict != test.want {
 			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Why, test.want)
 		}
+	}
+}
+
+func TestMissingCRDIsNamed(t *testing.T) {
+	w := watchStatus{Status: informer.Status{Resource: "widgets.example.com", Err: apierrors.NewNotFound(schema.GroupResource{}, "")}}
+	if got, want := w.advice(), "The CRD widgets.example.com is not installed"; !strings.HasPrefix(got, want) {
+		t.Errorf("got the advice %q, want it to start with %q", got, want)
 	}
 }

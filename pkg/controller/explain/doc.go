@@ -5,7 +5,7 @@
 // A manager (see package manager) serves the endpoints on its debug address. A program without a
 // manager serves them like this:
 //
-//	handler, err := explain.NewHandler(config, elector, factory.Monitor())
+//	handler, err := explain.NewHandler(config, elector, monitor)
 //	handler.Add(explain.Controller{
 //		Resource: nodes.Resource(), Queue: queue, Informers: scope.Informers(),
 //	})

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"cmp"
+	"context"
 	_ "embed"
 	"encoding/json"
 	"fmt"
@@ -9,9 +10,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"runtime/pprof"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -46,7 +50,8 @@ type Handler struct {
 // The parameter kind is a resource or the name of a controller. The key of a cluster-scoped object
 // is its name. The parameter namespace is optional.
 //
-// Other paths under /debug/ are passed to http.DefaultServeMux, so that net/http/pprof works.
+// /debug/pprof/NAME serves the profiles of runtime/pprof, such as goroutine and heap, and
+// /debug/pprof/profile?seconds=30 serves a CPU profile.
 // Cross-site requests are rejected.
 //
 // leader must be nil if the process does not use leader election. monitor is optional. If it is
@@ -64,7 +69,7 @@ func NewHandler(config *rest.Config, leader *leaderelection.LeaderElector, monit
 	mux.HandleFunc("GET /debug/queue", h.serveQueue)
 	mux.HandleFunc("GET /debug/pipeline", h.servePipeline)
 	mux.HandleFunc("POST /debug/run", h.serveRun)
-	mux.Handle("/debug/", http.DefaultServeMux)
+	mux.HandleFunc("GET /debug/pprof/{name}", serveProfile)
 	h.mux = rejectCrossSite(mux)
 	return h, nil
 }
@@ -109,7 +114,7 @@ func (h *Handler) serveExplain(w http.ResponseWriter, r *http.Request) {
 	for _, v := range controllers {
 		d := v.explain(r.Context(), key)
 		if len(controllers) > 1 {
-			which := step{markPassed, "controller", fmt.Sprintf("%s (one of %d for this object)", v.Queue.Name, len(controllers))}
+			which := step{markPassed, "controller", fmt.Sprintf("%s (one of %d for this object)", v.Queue.Name(), len(controllers))}
 			d.Steps = slices.Insert(d.Steps, 0, which)
 		}
 		diagnoses = append(diagnoses, d)
@@ -143,7 +148,7 @@ func (h *Handler) serveRun(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, fmt.Sprintf("key=%q: there is no such object", key), http.StatusNotFound)
 			return
 		}
-		v.Queue.AddWithPriority(key, controller.High)
+		v.Queue.AddWithPriority(key, controller.PriorityHigh)
 	}
 }
 
@@ -195,4 +200,24 @@ func respond(w http.ResponseWriter, r *http.Request, body fmt.Stringer) {
 func respondJSON(w http.ResponseWriter, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(body) // fails only if the client disconnected
+}
+
+// serveProfile serves one profile. It does not use net/http/pprof, because importing that package
+// would also expose the profiles on the host program's http.DefaultServeMux.
+func serveProfile(w http.ResponseWriter, r *http.Request) {
+	// An invalid number selects the default.
+	debug, _ := strconv.Atoi(r.FormValue("debug"))
+	seconds, _ := strconv.Atoi(r.FormValue("seconds"))
+	if profile := pprof.Lookup(r.PathValue("name")); profile != nil {
+		_ = profile.WriteTo(w, debug) // fails only if the client has gone
+	} else if r.PathValue("name") != "profile" {
+		http.NotFound(w, r)
+	} else if err := pprof.StartCPUProfile(w); err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+	} else {
+		defer pprof.StopCPUProfile()
+		ctx, cancel := context.WithTimeout(r.Context(), time.Duration(cmp.Or(seconds, 30))*time.Second)
+		defer cancel()
+		<-ctx.Done()
+	}
 }

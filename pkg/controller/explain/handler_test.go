@@ -21,6 +21,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
+// Libraries such as expvar register handlers in this way. The debug server must not serve them.
+func init() { http.HandleFunc("/debug/unrelated", func(http.ResponseWriter, *http.Request) {}) }
+
 func TestStatusCodes(t *testing.T) {
 	const html, text, json = "text/html", "text/plain", "application/json"
 	tests := []struct {
@@ -42,7 +45,8 @@ func TestStatusCodes(t *testing.T) {
 		{"run", "POST", "/debug/run?key=prod/web", 200, ""},
 		{"run an object that does not exist", "POST", "/debug/run?key=prod/missing", 404, text},
 		{"run without a key", "POST", "/debug/run", 400, text},
-		{"run by GET", "GET", "/debug/run?key=prod/web", 404, text},
+		{"run by GET", "GET", "/debug/run?key=prod/web", 405, text},
+		{"a handler of the default mux", "GET", "/debug/unrelated", 404, text},
 		{"an unknown path", "GET", "/metrics", 404, text},
 	}
 	for _, test := range tests {
@@ -148,7 +152,7 @@ func TestRunEnqueuesAnExistingObjectWithHighPriority(t *testing.T) {
 		serve(f.handler, http.MethodPost, "/debug/run?key=prod/web")
 
 		entries := f.queue.Entries()
-		if len(entries) != 1 || entries[0].Key.Name != "web" || entries[0].Priority != controller.High {
+		if len(entries) != 1 || entries[0].Key.Name != "web" || entries[0].Priority != controller.PriorityHigh {
 			t.Errorf("got the entries %v, want only prod/web with priority High", entries)
 		}
 	})
@@ -270,8 +274,8 @@ Queued  Low   cluster-scoped  has waited for a worker for 5s
 				f.reconcile(t, "prod", "invalid", controller.TerminalError(errors.New("bad schedule")))
 				f.queue.Add(cache.NewObjectName("prod", "running"))
 				f.queue.Get()
-				f.queue.AddWithPriority(cache.NewObjectName("", "cluster-scoped"), controller.Low)
-				f.queue.AddWithPriority(cache.NewObjectName("test", "edited"), controller.High)
+				f.queue.AddWithPriority(cache.NewObjectName("", "cluster-scoped"), controller.PriorityLow)
+				f.queue.AddWithPriority(cache.NewObjectName("test", "edited"), controller.PriorityHigh)
 				time.Sleep(5 * time.Second)
 
 				text := serve(f.handler, http.MethodGet, "/debug/queue?"+test.query).Body.String()
@@ -288,8 +292,8 @@ Queued  Low   cluster-scoped  has waited for a worker for 5s
 func TestQueueCountsAllKeysAndLists20OfEachPriority(t *testing.T) {
 	q := newQueue(t, "webapp")
 	for n := range 50 {
-		q.AddWithPriority(cache.NewObjectName("prod", fmt.Sprint("listed-", n)), controller.Low)
-		q.AddWithPriority(cache.NewObjectName("prod", fmt.Sprint("edited-", n)), controller.High)
+		q.AddWithPriority(cache.NewObjectName("prod", fmt.Sprint("listed-", n)), controller.PriorityLow)
+		q.AddWithPriority(cache.NewObjectName("prod", fmt.Sprint("edited-", n)), controller.PriorityHigh)
 	}
 	handler := newHandler(t, &rest.Config{}, nil, Controller{Resource: webAppResource, Queue: q})
 	type summary struct {

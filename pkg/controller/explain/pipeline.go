@@ -47,7 +47,7 @@ func (v *controllerView) pipeline(f filter, queues queueSummaries) pipeline {
 	verdicts, objects := v.diagnoseAll(s, f)
 	return pipeline{
 		Kind:     v.name(),
-		Name:     v.Queue.Name,
+		Name:     v.Queue.Name(),
 		Now:      now,
 		Standby:  s.standby,
 		Watches:  s.watches,

@@ -44,14 +44,14 @@ func (all controllerViews) summarizeQueues(namespace string) (qs queueSummaries)
 
 func (v *controllerView) summarizeQueue(isShown func(cache.ObjectName) bool) queueSummary {
 	entries := v.Queue.Entries()
-	q := queueSummary{Kind: v.name(), Name: v.Queue.Name, Workers: v.Queue.Options.Workers, Count: map[string]int{}}
+	q := queueSummary{Kind: v.name(), Name: v.Queue.Name(), Workers: v.Queue.Options().Workers, Count: map[string]int{}}
 	q.Usage = recentUsage(v.Queue.Recent(), entries, isShown)
 	for _, e := range entries {
 		if !isShown(e.Key) {
 			continue
 		}
 		group := string(e.State)
-		if e.State == controller.Queued {
+		if e.State == controller.StateQueued {
 			group = e.Priority.String()
 		}
 		q.Count[group]++
@@ -83,7 +83,8 @@ func (all queueSummaries) String() string {
 func (q queueSummary) keyTable() string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	for _, state := range []controller.State{controller.Processing, controller.Queued, controller.Delayed, controller.Idle} {
+	states := []controller.State{controller.StateProcessing, controller.StateQueued, controller.StateDelayed, controller.StateIdle}
+	for _, state := range states {
 		for _, e := range q.Entries {
 			if e.State == state {
 				fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", state, e.Priority, status.Sanitize(e.Key.String()), e.Describe(), e.Last.Reason)
@@ -110,10 +111,10 @@ type competitors struct {
 func (s *snapshot) competitorsOf(own controller.Entry) competitors {
 	c := competitors{otherNamespaces: sets.New[string](), otherPriorities: map[controller.Priority]int{}}
 	for _, e := range s.entries {
-		if e.State == controller.Processing {
+		if e.State == controller.StateProcessing {
 			c.running = append(c.running, e)
 		}
-		if e.State != controller.Queued {
+		if e.State != controller.StateQueued {
 			continue
 		}
 		switch {
@@ -133,7 +134,7 @@ func (s *snapshot) competitorsOf(own controller.Entry) competitors {
 // priority's share of the worker time.
 func (s *snapshot) queueStep(key cache.ObjectName, recent []controller.Outcome, shares map[controller.Priority]int) string {
 	own := s.entries[key]
-	if own.State != controller.Queued {
+	if own.State != controller.StateQueued {
 		return own.Describe()
 	}
 
@@ -145,7 +146,7 @@ func (s *snapshot) queueStep(key cache.ObjectName, recent []controller.Outcome, 
 	if len(c.otherNamespaces) > 0 {
 		lines = append(lines, "competing with "+pluralize(len(c.otherNamespaces), "other namespace")+" of the same priority")
 	}
-	for priority := controller.High; priority >= controller.Low; priority-- {
+	for priority := controller.PriorityHigh; priority >= controller.PriorityLow; priority-- {
 		if n := c.otherPriorities[priority]; n > 0 {
 			lines = append(lines, fmt.Sprintf("competing with %s of priority %s (share %d)",
 				pluralize(n, "key"), priority, shares[priority]))

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/defaults"
 )
 
 // work runs one successful reconcile of a key. The reconcile lasts for the given duration. The queue
@@ -91,13 +92,13 @@ func TestUsageCoversOnlyThePeriodForWhichAllOutcomesAreKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, setup{})
 		f.occupyWorker("slow", "running")
-		for n := range 3 * controller.HistorySize {
+		for n := range 3 * defaults.HistorySize {
 			f.work(t, "fast", fmt.Sprint(n), 10*time.Millisecond)
 		}
 
 		got := getJSON[[]struct{ Usage workerUsage }](t, f.handler, "/debug/queue?format=json")[0].Usage
 
-		const period = (controller.HistorySize - 1) * 10 * time.Millisecond
+		const period = (defaults.HistorySize - 1) * 10 * time.Millisecond
 		want := []consumer{{"fast", period, 50}, {"slow", period, 50}}
 		if diff := cmp.Diff(want, got.Namespaces); diff != "" {
 			t.Errorf("namespaces (-want +got):\n%s", diff)
@@ -117,10 +118,10 @@ func TestExplainSaysWhatAQueuedKeyWaitsBehind(t *testing.T) {
 		}
 		for _, key := range []string{"prod/first", "prod/second", "prod/web", "prod/later", "test/a", "test/b"} {
 			namespace, name, _ := strings.Cut(key, "/")
-			f.queue.AddWithPriority(cache.NewObjectName(namespace, name), controller.Low)
+			f.queue.AddWithPriority(cache.NewObjectName(namespace, name), controller.PriorityLow)
 			time.Sleep(time.Second)
 		}
-		f.queue.AddWithPriority(cache.NewObjectName("prod", "edited"), controller.High)
+		f.queue.AddWithPriority(cache.NewObjectName("prod", "edited"), controller.PriorityHigh)
 
 		got := queueStepOf(t, f.explainWeb(t))
 

@@ -15,7 +15,7 @@ type controllerViews []*controllerView
 // of a controller, a resource ("pods"), or the singular or a prefix of a resource ("pod"). An empty
 // kind selects the first controller. ofKind returns an error if no controller matches.
 func (all controllerViews) ofKind(kind string) (controllerViews, error) {
-	if named := all.where(func(v *controllerView) bool { return kind == "" || kind == v.Queue.Name }); len(named) > 0 {
+	if named := all.where(func(v *controllerView) bool { return kind == "" || kind == v.Queue.Name() }); len(named) > 0 {
 		return named[:1], nil
 	}
 	closest := all.closestTo(kind)

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/defaults"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
@@ -44,7 +45,7 @@ type consumer struct {
 func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShown func(cache.ObjectName) bool) workerUsage {
 	now := time.Now()
 	u := workerUsage{Period: usagePeriod}
-	if len(recent) == controller.HistorySize {
+	if len(recent) == defaults.HistorySize {
 		u.Period = min(u.Period, now.Sub(recent[0].StartTime)-recent[0].Duration)
 	}
 
@@ -66,7 +67,7 @@ func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShow
 	}
 	for _, e := range entries {
 		// Skip a reconcile that has just finished, because it is already among the outcomes.
-		if e.State == controller.Processing && e.Last.StartTime.Before(e.Since) {
+		if e.State == controller.StateProcessing && e.Last.StartTime.Before(e.Since) {
 			add(e.Key, e.Since, now.Sub(e.Since))
 		}
 	}

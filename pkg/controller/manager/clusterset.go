@@ -31,6 +31,7 @@ type clusterSet struct {
 	waitForControllers func(cluster string)
 
 	ownFactory  *shared.Factory
+	monitor     *informer.Monitor // tracks the informers of all clusters
 	ownRequests *metrics.Requests
 	registry    registry[*cluster] // holds the added clusters
 
@@ -47,7 +48,7 @@ func (s *clusterSet) add(ctx context.Context, name string, config *rest.Config, 
 	c := newCluster(ctx, name, config)
 	config.Wrap(controller.RecordWrites)
 	config.Wrap(s.election.RejectNonLeaderWrites)
-	c.factory = newFactory(config, s.options, shared.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: s.ownFactory.Monitor()})
+	c.factory = newFactory(config, s.options, shared.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: s.monitor})
 
 	if err := s.register(c); err != nil {
 		c.stop()
@@ -155,7 +156,7 @@ func (s *clusterSet) stop() error {
 func (s *clusterSet) logUnusableCaches(ctx context.Context) error {
 	logger := s.state.logger
 	return wait.PollUntilContextCancel(ctx, 30*time.Second, false, func(context.Context) (bool, error) {
-		for _, i := range s.ownFactory.Monitor().Informers() {
+		for _, i := range s.monitor.Informers() {
 			if err := informer.SyncError(metav1.NamespaceAll, i); err != nil {
 				logger.Error(err, "Reconciles must wait for a cache that is not ready",
 					"resource", i.String(), "namespace", i.Namespace(), "cluster", i.Cluster())

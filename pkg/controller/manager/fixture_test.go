@@ -161,7 +161,7 @@ func (r *replica) checkReconciled(when string, want ...string) {
 	r.t.Helper()
 	var got []string
 	for _, outcome := range r.controllers.registry.list()[0].queue.Recent() {
-		if outcome.Result == controller.ResultSuccess {
+		if outcome.Type == controller.OutcomeSuccess {
 			got = append(got, outcome.Key.String())
 		}
 	}

@@ -38,14 +38,15 @@ func New(options *Options) (*Manager, error) {
 	}
 	config.Wrap(controller.RecordWrites)
 	config.Wrap(m.election.RejectNonLeaderWrites)
-	factory := newFactory(config, o, shared.FactoryOptions{Namespaces: o.Namespaces, Monitor: &informer.Monitor{}})
+	monitor := &informer.Monitor{}
+	factory := newFactory(config, o, shared.FactoryOptions{Namespaces: o.Namespaces, Monitor: monitor})
 	m.Config = factory.ClientConfig()
 	if !o.DisableCanary {
 		if m.canary, err = newCanary(config, o, factory); err != nil {
 			return nil, err
 		}
 	}
-	debug, err := explain.NewHandler(m.Config, m.election.Elector(), factory.Monitor())
+	debug, err := explain.NewHandler(m.Config, m.election.Elector(), monitor)
 	if err != nil {
 		return nil, err
 	}
@@ -64,6 +65,7 @@ func New(options *Options) (*Manager, error) {
 		election:           m.election,
 		waitForControllers: m.controllers.waitForStoppingControllers,
 		ownFactory:         factory,
+		monitor:            monitor,
 		ownRequests:        requests,
 	}
 	metricsRegistry := prometheus.NewRegistry()

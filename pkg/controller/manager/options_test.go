@@ -86,9 +86,9 @@ func TestValidateNamesTheInvalidFlag(t *testing.T) {
 func TestQueueFlagsApplyWhereAControllerHasNoSetting(t *testing.T) {
 	o := parseOptions(t, "--retry-base-delay=10s", "--queue-share-high=7", "--queue-share-normal=6", "--queue-share-low=5")
 
-	got := o.QueueOptions(controller.Options{Shares: map[controller.Priority]int{controller.Normal: 2}})
+	got := o.QueueOptions(controller.Options{Shares: map[controller.Priority]int{controller.PriorityNormal: 2}})
 
-	want := map[controller.Priority]int{controller.High: 7, controller.Normal: 2, controller.Low: 5}
+	want := map[controller.Priority]int{controller.PriorityHigh: 7, controller.PriorityNormal: 2, controller.PriorityLow: 5}
 	if diff := cmp.Diff(want, got.Shares, cmpopts.IgnoreUnexported(Options{})); diff != "" {
 		t.Errorf("shares (-want +got):\n%s", diff)
 	}
@@ -162,7 +162,7 @@ func TestLoadConfig(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if diff := cmp.Diff(test.want, result{config.Host, config.UserAgent, o.LeaderElectionNamespace}, cmpopts.IgnoreUnexported(Options{})); diff != "" {
+			if diff := cmp.Diff(test.want, result{config.Host, config.UserAgent, o.LeaderElectionNamespace}); diff != "" {
 				t.Errorf("config (-want +got):\n%s", diff)
 			}
 			if config == test.config {

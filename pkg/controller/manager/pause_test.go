@@ -28,9 +28,10 @@ func pausedWebApp(reason string) *v1alpha1.WebApp {
 }
 
 func (r *replica) addPausableController(reconcile controller.ReconcileFunc) {
-	r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
-		primary, reconcile := reconcileWebApps(reconcile)(scope, queue)
-		return Pausable(primary), reconcile
+	r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope,
+		queue *controller.Queue) (Primary, controller.ReconcileFunc, error) {
+		primary, reconcile, err := reconcileWebApps(reconcile)(scope, queue)
+		return Pausable(primary), reconcile, err
 	})
 }
 
@@ -64,8 +65,8 @@ func TestWhichObjectsArePaused(t *testing.T) {
 				r := newReplica(t, server)
 				var calls atomic.Int32
 				// This controller has no event handler, so only the Manager can enqueue the object.
-				setup := func(scope *shared.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc) {
-					return Pausable(shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})), counting(&calls)
+				setup := func(scope *shared.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc, error) {
+					return Pausable(shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})), counting(&calls), nil
 				}
 				r.mustAdd("webapp", controller.Options{}, setup)
 				r.start()
@@ -142,10 +143,11 @@ func TestAnnotationHasNoEffectUnlessTheControllerOptsIn(t *testing.T) {
 		server := newAPIServer()
 		r := newReplica(t, server)
 		var calls atomic.Int32
-		r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope, queue *controller.Queue) (Primary, controller.ReconcileFunc) {
+		r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope,
+			queue *controller.Queue) (Primary, controller.ReconcileFunc, error) {
 			apps := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
 			apps.AddEventHandler(queue.EnqueueSelf())
-			return apps, counting(&calls)
+			return apps, counting(&calls), nil
 		})
 		r.start()
 		app := pausedWebApp("hide me")

@@ -83,18 +83,19 @@ func (h *healthyRun) startReplica() *replica {
 		args = append(args, "--shard=blue")
 	}
 	r := newReplica(h.t, h, args...)
-	r.mustAdd("webapp", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc) {
+	r.mustAdd("webapp", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc, error) {
 		apps := shared.Namespaced[*v1alpha1.WebApp](s, webApps, informer.Options{Sharded: true})
 		shared.Namespaced[*corev1.ConfigMap](s, corev1.SchemeGroupVersion.WithResource("configmaps"), informer.Options{})
 		if h.HasMissingCRD {
-			shared.Namespaced[*unstructured.Unstructured](s, webApps.GroupVersion().WithResource("widgets"), informer.Options{Optional: true})
+			shared.Namespaced[*unstructured.Unstructured](s, webApps.GroupVersion().WithResource("widgets"),
+				informer.Options{Optional: true})
 		}
 		if h.HasOneKey {
 			apps.AddEventHandler(q.Enqueue(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Name: "config"}} }))
-			return nil, h.reconcile
+			return nil, h.reconcile, nil
 		}
 		apps.AddEventHandler(q.EnqueueSelf())
-		return Pausable(apps), h.reconcile
+		return Pausable(apps), h.reconcile, nil
 	})
 	r.startWithContext(klog.NewContext(h.t.Context(), textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(io.Discard)))))
 	return r

@@ -58,7 +58,7 @@ func TestRolloutStateFollowsTheDeploymentsStatus(t *testing.T) {
 			deployment := parse[*appsv1.Deployment](`{metadata: {generation: 1}, spec: {replicas: 2}, status: {` + test.status + `}}`)
 			var conditions []metav1.Condition
 
-			status.Set(&conditions, 1, rolloutState(deployment, ""), status.State{})
+			status.Set(&conditions, 1, rolloutState(deployment, ""))
 
 			if got := readyReason(conditions); got != test.wantReason {
 				t.Errorf("got reason %q, want %q", got, test.wantReason)

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -35,7 +34,7 @@ func hashConfigMap(o informer.Object) {
 // childTrimmer provides the informer transforms that drop unneeded fields from Deployments and
 // Services before they are cached.
 type childTrimmer struct {
-	metadata *child.Trimmer
+	metadata func(informer.Object)
 }
 
 // trimDeployment drops the fields of a Deployment that the controller does not read (see scale and
@@ -74,7 +73,7 @@ func isChild(o metav1.Object) bool {
 func (t childTrimmer) trimmedMetadata(o informer.Object) metav1.ObjectMeta {
 	kept := informer.Identity(o)
 	if isChild(o) {
-		t.metadata.TrimMetadata(o)
+		t.metadata(o)
 		kept.Annotations, kept.ManagedFields = o.GetAnnotations(), o.GetManagedFields()
 		kept.OwnerReferences = []metav1.OwnerReference{*metav1.GetControllerOfNoCopy(o)}
 	}

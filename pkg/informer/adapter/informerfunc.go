@@ -23,13 +23,17 @@ import (
 // NewInformerFunc returns a function to set as cache.Options.NewInformer in controller-runtime, so
 // that its cache uses an [informer.Informer] for every kind. The options in o apply to all kinds.
 // However, the namespace, label and field selectors, indexes and resync period always come from
-// controller-runtime.
+// controller-runtime. NewInformerFunc panics if o sets any of these, or sets Sharded.
 //
 // The informers connect to the API server using config. They do not use cache.Options.HTTPClient
 // (see docs/migrate.md). If the cache belongs to a different cluster than config, the function logs
 // an error and falls back to client-go's informer.
 func NewInformerFunc(config *rest.Config, o informer.Options) func(cache.ListerWatcher, runtime.Object, time.Duration,
 	cache.Indexers) cache.SharedIndexInformer {
+	if o.Namespace+o.LabelSelector+o.FieldSelector != "" || o.Indexers != nil || o.ResyncPeriod != 0 || o.Sharded {
+		panic("NewInformerFunc: Namespace, LabelSelector, FieldSelector, Sharded, Indexers and ResyncPeriod have no effect here: " +
+			"configure controller-runtime's cache instead")
+	}
 	// Share one Monitor, because the default idle timeout depends on how many of its informers are
 	// running.
 	o.Monitor = cmp.Or(o.Monitor, &informer.Monitor{})
@@ -67,7 +71,7 @@ func newInformerFor(lw cache.ListerWatcher, config *rest.Config, example runtime
 		return nil, fmt.Errorf("%s is not the URL of a list at %s", path, config.Host)
 	}
 	o.Namespace, o.LabelSelector, o.FieldSelector = list.Namespace, query.Get("labelSelector"), query.Get("fieldSelector")
-	return informer.NewFor(config, object, list.Resource, o)
+	return newInformer(config, object, list.Resource, o)
 }
 
 // listURLOf returns the URL that lw uses to list objects. It starts a list request, cancels the

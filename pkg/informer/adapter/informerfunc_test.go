@@ -53,7 +53,7 @@ func refuseConnection(context.Context, string, string) (net.Conn, error) {
 
 func checkInformerLike(t *testing.T, config *rest.Config, resource schema.GroupVersionResource, o informer.Options) {
 	t.Helper()
-	want, err := informer.NewFor(config, &testapi.Widget{}, resource, o)
+	want, err := newInformer(config, &testapi.Widget{}, resource, o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,7 +55,7 @@ func NewCollector(monitor *informer.Monitor) prometheus.Collector {
 }
 
 func isStale(s informer.Status) float64 {
-	if s.Error != "" {
+	if s.Err != nil {
 		return 1
 	}
 	return 0

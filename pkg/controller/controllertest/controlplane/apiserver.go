@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
@@ -129,3 +130,28 @@ func (c *ControlPlane) WriteKubeconfig(file string, config *rest.Config) error {
 // APIServerPID returns the process ID of kube-apiserver. The ID changes when Restore restarts the
 // API server. APIServerPID must not be called concurrently with Restore.
 func (c *ControlPlane) APIServerPID() int { return c.apiServer.cmd.Process.Pid }
+
+// AddPeer starts an additional API server on the same etcd, as in a highly available cluster. It
+// returns the peer's configuration, and a function that kills the peer, starts it again and waits
+// until it is ready. The peer runs until Stop is called, and Restore does not restart it.
+//
+// If via is not nil, it receives etcd's host:port, and returns the address of a proxy that the peer
+// uses instead. AddPeer must not be called concurrently with other methods.
+func (c *ControlPlane) AddPeer(ctx context.Context, via func(etcd string) string) (_ *rest.Config, restart func() error, _ error) {
+	port, err := FreePort()
+	if err != nil {
+		return nil, nil, err
+	}
+	etcdURL := c.etcdURL
+	if via != nil {
+		etcdURL = "http://" + via(strings.TrimPrefix(etcdURL, "http://"))
+	}
+	config, peer := c.Config(), c.newAPIServer(port, etcdURL)
+	config.Host = "https://127.0.0.1:" + port
+	peer.name += "-peer-" + port // gives it a separate log file
+	restart = func() error {
+		peer.stop()
+		return peer.start(ctx)
+	}
+	return config, restart, peer.start(ctx)
+}

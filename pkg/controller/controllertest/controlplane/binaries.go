@@ -16,9 +16,9 @@ import (
 	"sync"
 )
 
-// ErrNoBinaries indicates that binaries of the control plane are missing and Config.Build is not
+// errNoBinaries indicates that binaries of the control plane are missing and Config.Build is not
 // set.
-var ErrNoBinaries = errors.New("the control plane has not been built")
+var errNoBinaries = errors.New("the control plane has not been built")
 
 var (
 	minimalBinaries = []string{"etcd", "kube-apiserver"}
@@ -147,7 +147,7 @@ func (s sources) fetch(ctx context.Context, names []string, out *log.Logger) {
 }
 
 // findBinaries returns the paths of the named binaries, keyed by name. If build is true, it first
-// downloads or compiles the missing binaries. Otherwise a missing binary results in ErrNoBinaries.
+// downloads or compiles the missing binaries. Otherwise a missing binary results in errNoBinaries.
 func findBinaries(ctx context.Context, names []string, build bool, out io.Writer) (map[string]string, error) {
 	s, err := sourcesFromEnvironment()
 	switch missing := s.missing(names...); {
@@ -157,7 +157,7 @@ func findBinaries(ctx context.Context, names []string, build bool, out io.Writer
 		return nil, err
 	case len(missing) == 0:
 	case !build:
-		return nil, fmt.Errorf("%w: run \"go run -mod=readonly %s build %s\"", ErrNoBinaries,
+		return nil, fmt.Errorf("%w: run \"go run -mod=readonly %s build %s\"", errNoBinaries,
 			"github.com/steadwatch/steadwatch/cmd/controlplane", strings.Join(missing, " "))
 	default:
 		if err := s.ensure(ctx, names, nil, log.New(out, "", 0)); err != nil {

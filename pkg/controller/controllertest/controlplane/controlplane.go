@@ -37,7 +37,7 @@ type Config struct {
 	Detach bool
 
 	// Build allows Start to download, install or compile missing binaries. If Build is false and a
-	// binary is missing, Start returns ErrNoBinaries.
+	// binary is missing, Start returns an error.
 	Build bool
 
 	// Out receives progress messages while missing binaries are obtained. A line is written when
@@ -55,7 +55,6 @@ type ControlPlane struct {
 
 	processes       []*process // all processes, in start order
 	etcd, apiServer *process
-	etcdProxies     []*etcdProxy // one for each Peer
 }
 
 // Start starts a control plane and waits until it is ready. The control plane runs until Stop is
@@ -170,9 +169,6 @@ func removeAbandoned() error {
 func (c *ControlPlane) Stop() {
 	for _, p := range c.processes {
 		p.stop()
-	}
-	for _, proxy := range c.etcdProxies {
-		proxy.close()
 	}
 	// Check for the marker, because Start also calls Stop when Config.Dir is an unrelated file that
 	// must not be removed.

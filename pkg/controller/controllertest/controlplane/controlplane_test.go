@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -107,24 +106,14 @@ func TestRestore(t *testing.T) {
 func TestPeer(t *testing.T) {
 	t.Parallel()
 	cp := controlplane.ForTest(t, controlplane.Config{})
-	peer, err := cp.AddPeer(t.Context())
+	peer, restart, err := cp.AddPeer(t.Context(), nil)
 	must(t, err)
-	first, second := configMaps(cp.Config(), "default"), configMaps(peer.Config(), "default")
+	first, second := configMaps(cp.Config(), "default"), configMaps(peer, "default")
 	write(t, second, "before")
 
-	peer.CutEtcd()
+	must(t, restart())
 	write(t, first, "meanwhile")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	if got, err := second.List(ctx, metav1.ListOptions{}); err == nil {
-		t.Errorf("a consistent read without etcd: got %v, want an error", got)
-	}
-	if _, err := second.List(t.Context(), metav1.ListOptions{ResourceVersion: "0"}); err != nil {
-		t.Errorf("a read from the watch cache without etcd: got %v, want no error", err)
-	}
-
-	peer.HealEtcd()
-	poll.Eventually(t, "the peer to have etcd again", func() error {
+	poll.Eventually(t, "the peer to serve the write", func() error {
 		_, err := second.Get(t.Context(), "meanwhile", metav1.GetOptions{})
 		return err
 	})

@@ -71,7 +71,7 @@ func TestWithoutBinaries(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", "")
 	t.Setenv("HOME", t.TempDir())
 	_, err := Start(t.Context(), Config{})
-	if !errors.Is(err, ErrNoBinaries) || !strings.Contains(err.Error(), "cmd/controlplane build etcd kube-apiserver") {
-		t.Errorf("got %v, want ErrNoBinaries and what to do", err)
+	if !errors.Is(err, errNoBinaries) || !strings.Contains(err.Error(), "cmd/controlplane build etcd kube-apiserver") {
+		t.Errorf("got %v, want errNoBinaries and what to do", err)
 	}
 }

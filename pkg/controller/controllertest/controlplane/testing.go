@@ -55,33 +55,24 @@ func requireBinaries(t testing.TB, err error) {
 	t.Helper()
 	switch {
 	case err == nil:
-	case errors.Is(err, ErrNoBinaries) && os.Getenv("CI") != "true":
+	case errors.Is(err, errNoBinaries) && os.Getenv("CI") != "true":
 		t.Skip(err)
 	default:
 		t.Fatal(err)
 	}
 }
 
-// Binary returns the path of the named binary, which is kubectl or a component of the control
+// Binary returns the path of the named binary, which is kubectl, helm or a component of the control
 // plane. In -short mode or if the binary is missing, it skips or fails the test like [ForTest].
 func Binary(t testing.TB, name string) string {
 	t.Helper()
 	skipIfShort(t)
 	found, err := findBinaries(t.Context(), []string{name}, false, nil)
-	requireBinaries(t, err)
-	return found[name]
-}
-
-// Helm returns the path of the helm binary, which it looks up in PATH and then in the cache. It
-// skips the test in -short mode or if helm is not found.
-func Helm(t testing.TB) string {
-	t.Helper()
-	skipIfShort(t)
-	found, err := findBinaries(t.Context(), []string{"helm"}, false, nil)
-	if err != nil {
+	if name == "helm" && err != nil {
 		t.Skip("needs helm: install it and add it to PATH")
 	}
-	return found["helm"]
+	requireBinaries(t, err)
+	return found[name]
 }
 
 // NeedVersion skips the test if kube-apiserver is older than the given version, for example "1.36".

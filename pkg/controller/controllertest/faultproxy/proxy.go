@@ -58,7 +58,11 @@ type Proxy struct {
 }
 
 // Counts holds the number of requests and connections that a proxy has received since Start.
-type Counts struct{ Requests, Connections int }
+type Counts struct {
+	Requests, Connections int
+	// OpenConnections is the number of client connections that are open now.
+	OpenConnections int
+}
 
 // backend is an API server to which the proxy forwards requests.
 type backend struct {
@@ -208,14 +212,8 @@ func (p *Proxy) CutConnections() {
 func (p *Proxy) Counts() Counts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.counts.OpenConnections = len(p.connections)
 	return p.counts
-}
-
-// OpenConnections returns the number of client connections that are currently open.
-func (p *Proxy) OpenConnections() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.connections)
 }
 
 // errReset tells Proxy.serve to abort a request without sending a response.

@@ -225,7 +225,7 @@ func TestEndAndExpireWatches(t *testing.T) {
 			config.ContentType = contentType
 			f.connect(config)
 			events := f.open()
-			f.EndWatches("/configmaps?")
+			f.Add(faultproxy.Rule{URL: "/configmaps?", OpenWatchesOnly: true, Status: http.StatusOK})
 			f.expect(events, "")
 
 			events = f.open()
@@ -253,7 +253,7 @@ func TestConnectionsStayWithTheirServer(t *testing.T) {
 	if err := f.tryCreate("b"); !apierrors.IsInternalError(err) {
 		t.Errorf("over a new connection: got %v, want 502", err)
 	}
-	if got, want := f.Counts(), (faultproxy.Counts{Requests: 3, Connections: 2}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+	if got := f.Counts(); got.Requests != 3 || got.Connections != 2 {
+		t.Errorf("got %+v, want 3 requests on 2 connections", got)
 	}
 }

@@ -23,20 +23,14 @@ var (
 	errExpired = errors.New("expired")
 )
 
-// EndWatches ends the open watches whose URL contains text. The client sees a normal end of the
-// stream, as if the watch had timed out on the API server.
-func (p *Proxy) EndWatches(text string) { p.endWatches(text, errEnded) }
-
 // ExpireWatches ends the open watches whose URL contains text. Each watch first receives an error
 // event with status 410 ("too old resource version").
-func (p *Proxy) ExpireWatches(text string) { p.endWatches(text, errExpired) }
-
-func (p *Proxy) endWatches(text string, cause error) {
+func (p *Proxy) ExpireWatches(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for w := range p.watches {
 		if strings.Contains(w.request.URL.RequestURI(), text) {
-			w.end(cause)
+			w.end(errExpired)
 		}
 	}
 }

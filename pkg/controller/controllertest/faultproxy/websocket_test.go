@@ -59,7 +59,7 @@ func TestFreezeHoldsAWatchOverAWebSocket(t *testing.T) {
 	f.Close()
 	f.expect(events, "")
 	poll.Eventually(t, "the proxy to forget the connection", func() error {
-		if f.OpenConnections() > 0 {
+		if f.Counts().OpenConnections > 0 {
 			return errors.New("got an open connection")
 		}
 		return nil

@@ -59,8 +59,8 @@ type level struct {
 
 	// virtualTime is the charge of an imaginary flow that has always existed and has always
 	// received an equal part of the level's time. A new flow starts with this charge (rule 4 of
-	// the algorithm). If new flows started with the lowest charge instead, a steady stream of new flows
-	// would starve the existing flows.
+	// the algorithm). If new flows started with the lowest charge instead, a steady stream of new
+	// flows would starve the existing flows.
 	virtualTime float64
 }
 

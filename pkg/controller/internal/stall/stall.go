@@ -76,7 +76,7 @@ func NewQueueState(now time.Time, timeout time.Duration, entries []controller.En
 func (q QueueState) isOverdue(since time.Time) bool { return q.now.Sub(since)-overdueAfter > q.timeout }
 
 func (q QueueState) isHanging(e controller.Entry) bool {
-	return e.State == controller.Processing && q.isOverdue(e.Since)
+	return e.State == controller.StateProcessing && q.isOverdue(e.Since)
 }
 
 // Object describes how far the latest spec of an object has come. The zero value describes an
@@ -98,14 +98,14 @@ func Check(q QueueState, e controller.Entry, o Object) (_ Stage, isStalled bool)
 	switch {
 	case q.isHanging(e):
 		return Worker, true
-	case e.State == controller.Queued && q.isBlocked && q.isOverdue(e.Since):
+	case e.State == controller.StateQueued && q.isBlocked && q.isOverdue(e.Since):
 		return Queue, true
-	case e.State == controller.Queued, e.State == controller.Processing:
+	case e.State == controller.StateQueued, e.State == controller.StateProcessing:
 		return "", false
-	case o.NeedsReconcile && e.State == controller.Delayed && e.Due.Sub(q.now) <= stallAfter:
+	case o.NeedsReconcile && e.State == controller.StateDelayed && e.Due.Sub(q.now) <= stallAfter:
 		// The change is batched, or a requeue will soon pick it up.
 		return "", false
-	case o.NeedsReconcile && e.Last.Result != controller.ResultPanic:
+	case o.NeedsReconcile && e.Last.Type != controller.OutcomePanic:
 		return Cache, q.now.Sub(o.Since) > stallAfter
 	case e.Last.ConsecutiveFailures > 0, e.Last.Reason != "":
 		// A failure has its own alert. A reconcile with a Reason has said what it waits for.

@@ -233,7 +233,7 @@ func TestApplyDoesNotTakeAnUndecodableChildForMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := &scriptedServer{}
-	set := child.NewSet(ownerKind, noOwners(), cached, server.client, fieldManager)
+	set := child.NewSetOn(ownerKind, noOwners(), cached, server.client, fieldManager)
 
 	_, err := set.Apply(t.Context(), newOwner(), parse(t, settings))
 
@@ -380,7 +380,7 @@ func TestApplyRetainsAFieldThatItWouldOtherwiseRemove(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cached := newChild(t, withSpec(`{replicas: 3}`), managedBy(test.entries...))
 			set, server := newSet(t, []call{{request: applyVersion7}}, cached)
-			set.Retain = test.retain
+			set.SetRetain(test.retain)
 
 			if _, err := set.Apply(t.Context(), newOwner(), parse(t, withSpec(test.spec))); err != nil {
 				t.Fatal(err)

@@ -1,14 +1,17 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
@@ -21,10 +24,14 @@ import (
 // is being deleted. It returns ErrOwnerStale if it finds out from the API server that owner is out
 // of date, for example because owner was deleted.
 //
+// If the child exists, Create returns it and leaves its content as it is, so Create can be called
+// in every reconcile. Create adopts a child that it created for an earlier owner, if that owner
+// orphaned the child. For any other object with that name, Create returns AlreadyExists.
+//
 // If the clientset was built from Factory.ClientConfig, List returns the new child immediately,
 // even before the watch delivers it. The exception is a child that uses metadata.generateName, if
 // the response to the request is lost. If a duplicate child would be harmful, give the child a
-// deterministic name and ignore AlreadyExists.
+// deterministic name.
 func (s *Set[T]) Create(ctx context.Context, owner metav1.Object, child T) (none T, _ error) {
 	child, err := copyOf(child)
 	if err != nil {
@@ -33,10 +40,41 @@ func (s *Set[T]) Create(ctx context.Context, owner metav1.Object, child T) (none
 	if err := s.setNamespace(child, owner); err != nil {
 		return none, err
 	}
-	s.setOwner(child, owner)
-	return s.create(ctx, owner, func() (T, error) {
-		return s.client(child.GetNamespace()).Create(ctx, child, metav1.CreateOptions{FieldManager: s.fieldManager})
+	if err := s.setOwner(child, owner); err != nil {
+		return none, err
+	}
+	if current, err := s.getCurrent(ctx, owner, child, false); err == nil && owner.GetDeletionTimestamp() == nil {
+		return s.keep(ctx, owner, current)
+	}
+	created, err := s.create(ctx, owner, func() (T, error) {
+		return s.client(child.GetNamespace()).Create(ctx, child, metav1.CreateOptions{FieldManager: s.owner.fieldManager})
 	})
+	if apierrors.IsAlreadyExists(err) {
+		if live, err := s.getLive(ctx, child); err == nil {
+			return s.keep(ctx, owner, live)
+		}
+	}
+	return created, err
+}
+
+// keep returns an existing child for Create, after adopting it if necessary. It writes only
+// metadata.
+func (s *Set[T]) keep(ctx context.Context, owner metav1.Object, child T) (none T, _ error) {
+	if err := cmp.Or(s.checkControl(ctx, child, owner, metav1.ManagedFieldsOperationUpdate), s.checkNotTerminating(child)); err != nil {
+		return none, err
+	}
+	if metav1.IsControlledBy(child, owner) && !s.refersToOtherOwnerVersion(child) {
+		return child, nil
+	}
+	isOwner := func(ref metav1.OwnerReference) bool { return ref.UID == owner.GetUID() }
+	m := &metav1.ObjectMeta{Name: child.GetName(), Labels: child.GetLabels()}
+	m.OwnerReferences = slices.DeleteFunc(slices.Clone(child.GetOwnerReferences()), isOwner)
+	if err := s.setOwner(m, owner); err != nil {
+		return none, err
+	}
+	// Merge never returns nil, which would remove all labels.
+	metadata := map[string]any{"ownerReferences": m.OwnerReferences, "annotations": m.Annotations, "labels": labels.Merge(m.Labels, nil)}
+	return s.patchMetadata(ctx, child, metadata)
 }
 
 // copyOf returns a deep copy of child. If child is unstructured, the copy also goes through
@@ -70,7 +108,7 @@ func (s *Set[T]) create(ctx context.Context, owner metav1.Object, send func() (T
 			return none, err
 		}
 		if err != nil {
-			klog.FromContext(ctx).Error(err, "Cannot read the owner, creating its child anyway", "resource", s.cached)
+			klog.FromContext(ctx).Error(err, "Cannot read the owner, creating its child anyway", "resource", s.resource)
 		}
 		s.created.forget(owner.GetUID())
 	}
@@ -102,7 +140,7 @@ func (s *Set[T]) checkNotTerminating(child metav1.Object) error {
 	if child.GetDeletionTimestamp() == nil {
 		return nil
 	}
-	message := fmt.Sprintf("%v %q is being deleted, and cannot be created again until the deletion completes", s.cached, child.GetName())
+	message := fmt.Sprintf("%v %q is being deleted, and cannot be created again until the deletion completes", s.resource, child.GetName())
 	if finalizers := child.GetFinalizers(); len(finalizers) > 0 {
 		message += ". The deletion is waiting for the finalizer " + strings.Join(finalizers, ", ")
 	}

@@ -3,16 +3,15 @@
 // owner reference, so the garbage collector deletes the child when its owner is deleted.
 //
 //	// In the controller's constructor:
-//	deployments := child.NewSet(ownerKind, owners, cachedDeployments,
-//		kube.AppsV1().Deployments, "my-controller")
+//	owner := child.NewOwner(foos, queue, events, "my-controller")
+//	deployments := child.NewSet(owner, resource, kube.AppsV1().Deployments, child.Options{})
 //
 //	// In Reconcile:
-//	deployment, err := deployments.Apply(ctx, owner, desiredDeployment(owner))
+//	deployment, err := deployments.Apply(ctx, foo, desiredDeployment(foo))
 //
 // Use [Set.Apply] for a child that must be kept up to date with its owner, and [Set.Create] for a
 // child that is written only once. Use [Set.Prune] to delete the children that are no longer
-// needed. To reconcile the owner when a child changes, add the handler Queue.EnqueueOwner to the
-// child informer.
+// needed.
 //
 // For kinds that are known only at run time, pass [Dynamic] to NewSet and [Unstructured] to Apply.
 // See docs/embed.md for two recipes: a Secret that is generated once, and a Job whose spec changes.
@@ -49,7 +48,7 @@
 // In addition to list and watch, a Set needs these RBAC verbs on the children:
 //
 //   - Apply needs get, create and patch.
-//   - Create needs create.
+//   - Create needs create. It needs get and patch to adopt a child, and otherwise returns an error.
 //   - Prune and Delete need delete. Prune also needs patch after the API version of the owners
 //     changes. Without get, Prune returns a Conflict while the cached child is stale.
 //
@@ -71,9 +70,8 @@
 // The other files build up the Set:
 //
 //	set.go            declares the Set, sends its requests, and finds the fields that it owns
-//	trim.go           Trimmer drops the metadata that Apply does not read
-//	ownerref.go       sets the namespace and the owner reference of a child
-//	owner.go          finds out whether the owner is stale, and whether it may adopt an object
+//	trim.go           NewTrimmer drops the metadata that Apply does not read
+//	owner.go          sets the owner reference, detects a stale owner, and decides on adoption
 //	create.go         Set.Create creates a child
 //	prune.go          Set.List, Set.Prune and Set.Delete find and delete children
 //	fields.go         finds the configured fields that the Set no longer owns
@@ -87,12 +85,12 @@
 //
 //   - Only a cluster-scoped owner can have cluster-scoped children, or children in other
 //     namespaces. For a namespaced owner, such a child causes a terminal error.
-//   - Only Apply and Prune update an owner reference to a new API version. Keep serving the old
-//     version until Apply or Prune has processed every child. Otherwise the garbage collector never
-//     deletes the remaining children.
+//   - Only Apply, Create and Prune update an owner reference to a new API version. Keep serving the
+//     old version until one of them has processed every child. Otherwise the garbage collector
+//     never deletes the remaining children.
 //   - Apply uses managedFields to detect drift (changes that other writers make to the configured
 //     fields). If the informer uses informer.StripManagedFields, Apply sends a request on every
-//     call, so use a [Trimmer] instead. Apply does not revert the reordering of a list, or the
+//     call, so use [NewTrimmer] instead. Apply does not revert the reordering of a list, or the
 //     changes of a mutating webhook.
 //   - A conflict outside the table above stays Invalid until a person resolves it.
 //   - Like any apply, Apply replaces an atomic list or map as a whole, and removes a list item that

@@ -38,9 +38,9 @@ type driftFixture struct {
 
 func newDriftFixture(t *testing.T, drifted object) *driftFixture {
 	f := &driftFixture{t: t, cached: newInformer(), server: &scriptedServer{}}
-	f.set = child.NewSet(ownerKind, noOwners(), f.cached, f.server.client, fieldManager)
+	f.set = child.NewSetOn(ownerKind, noOwners(), f.cached, f.server.client, fieldManager)
 	f.owner, f.events = &corev1.ServiceAccount{ObjectMeta: *newOwner().(*metav1.ObjectMeta)}, record.NewFakeRecorder(100)
-	f.set.Events = f.events
+	f.set.SetEvents(f.events)
 	f.cache(drifted)
 	return f
 }

@@ -23,7 +23,7 @@ func (s *Set[T]) dryRun(ctx context.Context, patch *unstructured.Unstructured, l
 	patch = patch.DeepCopy()
 	structPair{configured: patch.Object, live: contentOf(live)}.walk(owned.addRemovals)
 	data, _ := json.Marshal(patch.Object) // cannot fail: it was decoded from JSON
-	options := metav1.PatchOptions{FieldManager: s.fieldManager, DryRun: []string{metav1.DryRunAll}}
+	options := metav1.PatchOptions{FieldManager: s.owner.fieldManager, DryRun: []string{metav1.DryRunAll}}
 	_, err := s.client(patch.GetNamespace()).Patch(ctx, patch.GetName(), types.StrategicMergePatchType, data, options)
 	return err
 }

@@ -10,7 +10,9 @@ import (
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/record"
 
+	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
@@ -23,9 +25,10 @@ func Example() {
 	// In the controller's constructor:
 	scope := factory.NewScope(context.Background())
 	services := shared.Namespaced[*corev1.Service](scope, corev1.SchemeGroupVersion.WithResource("services"), informer.Options{})
-	cached := shared.Namespaced[*corev1.ConfigMap](scope, corev1.SchemeGroupVersion.WithResource("configmaps"),
-		informer.Options{Transform: child.NewTrimmer().TrimMetadata})
-	configMaps := child.NewSet(corev1.SchemeGroupVersion.WithKind("Service"), services, cached, kube.CoreV1().ConfigMaps, "addresses")
+	queue := controller.NewQueue("addresses", controller.Options{})
+	defer queue.ShutDown()
+	owners := child.NewOwner(services, queue, &record.FakeRecorder{}, "addresses")
+	configMaps := child.NewSet(owners, corev1.SchemeGroupVersion.WithResource("configmaps"), kube.CoreV1().ConfigMaps, child.Options{})
 
 	// In Reconcile:
 	owner := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "db", UID: "1"}}

@@ -1,4 +1,30 @@
 package child
 
+import (
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+)
+
 // ErrOwnerDeleted lets the tests in package child_test recognize errOwnerDeleted.
 var ErrOwnerDeleted = errOwnerDeleted
+
+// NewSetOn returns a Set that reads from an informer of the test.
+func NewSetOn[T, O informer.Type, C Client[T]](kind schema.GroupVersionKind, owners *shared.Informer[O], cached *shared.Informer[T],
+	client func(string) C, fieldManager string) *Set[T] {
+	queue := controller.NewQueue("", controller.Options{})
+	queue.ShutDown()
+	owner := NewOwner(owners, queue, nil, fieldManager)
+	owner.Kind, owner.version = kind.Kind, kind.GroupVersion()
+	owner.scope = shared.NewFactory(&rest.Config{}, shared.FactoryOptions{}).NewScope(cached.Scope().Context())
+	s := NewSet(owner, cached.Resource(), client, Options{})
+	s.cached = cached
+	return s
+}
+
+func (s *Set[T]) SetEvents(events record.EventRecorder) { s.owner.events = events }
+func (s *Set[T]) SetRetain(paths [][]string)            { s.options.Retain = paths }

@@ -110,7 +110,7 @@ func TestApplyWritesOnlyIfItHasLostAField(t *testing.T) {
 			if test.cachedSpec != "" {
 				cached.Object["spec"] = parseYAML(test.cachedSpec)
 			}
-			child.NewTrimmer().TrimMetadata(cached)
+			child.NewTrimmer()(cached)
 			var calls []call
 			if test.wantWrite {
 				calls = []call{{request: applyVersion7}}

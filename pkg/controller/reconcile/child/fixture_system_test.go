@@ -74,7 +74,7 @@ func newFixture(t *testing.T, resource schema.GroupVersionResource) *fixture {
 	config := control.Config()
 	config.Wrap(f.recordRequests)
 	f.client = dynamic.NewForConfigOrDie(config).Resource(resource)
-	f.set = child.NewSet(ownerKind, noOwners(), f.cached, child.Dynamic(f.client, meta.RESTScopeNamespace), fieldManager)
+	f.set = child.NewSetOn(ownerKind, noOwners(), f.cached, child.Dynamic(f.client, meta.RESTScopeNamespace), fieldManager)
 	return f
 }
 
@@ -121,11 +121,11 @@ func (f *fixture) live() object {
 	return live
 }
 
-// syncCache does what an informer with TrimMetadata would do.
+// syncCache does what an informer with NewTrimmer would do.
 func (f *fixture) syncCache() {
 	f.t.Helper()
 	live := f.live()
-	child.NewTrimmer().TrimMetadata(live)
+	child.NewTrimmer()(live)
 	if err := f.cached.GetIndexer().Add(live); err != nil {
 		f.t.Fatal(err)
 	}

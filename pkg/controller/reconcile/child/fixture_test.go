@@ -174,7 +174,7 @@ func newSet(t *testing.T, script []call, cached ...object) (*child.Set[object], 
 		}
 	}
 	server := &scriptedServer{script: script}
-	return child.NewSet(ownerKind, noOwners(), children, server.client, fieldManager), server
+	return child.NewSetOn(ownerKind, noOwners(), children, server.client, fieldManager), server
 }
 
 // noOwners returns an informer that never starts, so a Set cannot read an owner again.

@@ -28,7 +28,7 @@ func idleApply(t testing.TB, name string, length int) func() {
 	manifest := child.Unstructured(parseYAML(`{apiVersion: ` + longLists[name].apiVersion +
 		`, kind: Example, metadata: {name: x}, spec: {list: [` + strings.Join(items, ", ") + `]}}`))
 	cached, server := newInformer(), &scriptedServer{script: []call{{request: applyCreate}}}
-	set := child.NewSet(ownerKind, noOwners(), cached, server.client, fieldManager)
+	set := child.NewSetOn(ownerKind, noOwners(), cached, server.client, fieldManager)
 	created, err := set.Apply(t.Context(), newOwner(), manifest)
 	if err != nil {
 		t.Fatal(err)

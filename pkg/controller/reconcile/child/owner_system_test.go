@@ -31,7 +31,7 @@ func newSecretSet(f *fixture, wrap transport.WrapperFunc) *child.Set[*corev1.Sec
 	serviceAccounts := corev1.SchemeGroupVersion.WithResource("serviceaccounts")
 	owners := shared.Namespaced[*corev1.ServiceAccount](scope, serviceAccounts, informer.Options{})
 	cached := shared.Namespaced[*corev1.Secret](scope, secrets, informer.Options{})
-	set := child.NewSet(ownerKind, owners, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
+	set := child.NewSetOn(ownerKind, owners, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
 	startInformers(f.t, factory)
 	return set
 }

@@ -28,7 +28,7 @@ func appliedAtGeneration5(t *testing.T, changes ...change) object {
 	annotations := `f:annotations: {f:` + hashAnnotation + `: {}, f:` + generationAnnotation + `: {}}`
 	entry := newEntry(fieldManager, metav1.ManagedFieldsOperationApply, parseYAML(`{f:data: {f:a: {}}, f:metadata: {`+annotations+`}}`))
 	created = changed(changed(created, named("x"), atVersion("7"), managedBy(entry)), changes...)
-	child.NewTrimmer().TrimMetadata(created)
+	child.NewTrimmer()(created)
 	return created
 }
 

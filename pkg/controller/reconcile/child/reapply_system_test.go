@@ -151,7 +151,7 @@ func TestReapplyKeepsAnImmutableFieldOfAnotherWriter(t *testing.T) {
 func TestEventNamesARemovedFieldAndItsWriter(t *testing.T) {
 	t.Parallel()
 	f, events := newFixture(t, deployments), record.NewFakeRecorder(10)
-	f.set.Events = events
+	f.set.SetEvents(events)
 	f.mustApply(deployment)
 	f.edit(setField(container+"/readinessProbe", "{tcpSocket: {port: 1}}"))
 	f.syncCache()

@@ -92,7 +92,7 @@ func TestRejectedApplyIsRetriedOnlyIfReplacementsAreTheCause(t *testing.T) {
 		"the get fails": {
 			rejection: errDuplicateName,
 			calls:     []call{{request: get, err: errUnavailable}},
-			wantErr:   errDuplicateName,
+			wantErr:   errUnavailable,
 		},
 		"the patch is for the version whose owner was checked, not for a newer one": {
 			rejection: errDuplicateName,

@@ -6,13 +6,11 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	batchv1ac "k8s.io/client-go/applyconfigurations/batch/v1"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
@@ -25,13 +23,10 @@ import (
 // docs/embed.md quotes these two functions.
 
 func ensurePassword(ctx context.Context, secrets *child.Set[*corev1.Secret], owner metav1.Object) error {
-	name := owner.GetName() + "-password"
-	existing := slices.DeleteFunc(secrets.List(owner), func(s *corev1.Secret) bool { return s.Name != name && s.DeletionTimestamp != nil })
-	if slices.ContainsFunc(existing, func(s *corev1.Secret) bool { return s.Name == name }) {
-		return secrets.Prune(ctx, owner, existing...) // deletes nothing, keeps the owner reference current, and fails during a deletion
-	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, StringData: map[string]string{"password": rand.Text()}}
-	_, err := secrets.Create(ctx, owner, secret) // AlreadyExists if the cache is behind, or the name is taken
+	_, err := secrets.Create(ctx, owner, &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Name: owner.GetName() + "-password"},
+		StringData: map[string]string{"password": rand.Text()},
+	})
 	return err
 }
 
@@ -55,7 +50,7 @@ func TestRecipeGeneratesASecretOnce(t *testing.T) {
 	t.Parallel()
 	f, ctx := newFixture(t, secrets), t.Context()
 	cached := shared.Namespaced[*corev1.Secret](f.cached.Scope(), secrets, informer.Options{})
-	set := child.NewSet(ownerKind, noOwners(), cached, f.kube.CoreV1().Secrets, fieldManager)
+	set := child.NewSetOn(ownerKind, noOwners(), cached, f.kube.CoreV1().Secrets, fieldManager)
 	live := func() *corev1.Secret {
 		secret, err := f.kube.CoreV1().Secrets(f.owner.Namespace).Get(ctx, "owner-password", metav1.GetOptions{})
 		if err != nil {
@@ -67,8 +62,8 @@ func TestRecipeGeneratesASecretOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := live()
-	if err := ensurePassword(ctx, set, f.owner); !apierrors.IsAlreadyExists(err) {
-		t.Errorf("with a stale cache: got error %v, want AlreadyExists", err)
+	if err := ensurePassword(ctx, set, f.owner); err != nil {
+		t.Errorf("with a stale cache: got error %v, want none", err)
 	}
 	if err := cached.GetIndexer().Add(first); err != nil {
 		t.Fatal(err)
@@ -79,13 +74,27 @@ func TestRecipeGeneratesASecretOnce(t *testing.T) {
 	if diff := cmp.Diff(first, live()); diff != "" {
 		t.Errorf("the Secret has changed (-first +now):\n%s", diff)
 	}
+
+	// The owner is deleted with --cascade=orphan, and is created again.
+	orphan := first.DeepCopy()
+	orphan.OwnerReferences = nil
+	if _, err := f.kube.CoreV1().Secrets(orphan.Namespace).Update(ctx, orphan, metav1.UpdateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	successor := &metav1.ObjectMeta{Namespace: f.owner.Namespace, Name: f.owner.Name, UID: "successor", CreationTimestamp: metav1.Now()}
+	if err := ensurePassword(ctx, set, successor); err != nil {
+		t.Fatal(err)
+	}
+	if got := live(); !metav1.IsControlledBy(got, successor) || !cmp.Equal(got.Data, first.Data) {
+		t.Errorf("got the Secret %v, want it adopted with its password", got)
+	}
 }
 
 func TestRecipeReplacesAJob(t *testing.T) {
 	t.Parallel()
 	f, ctx := newFixture(t, batchv1.SchemeGroupVersion.WithResource("jobs")), t.Context()
 	cached := shared.Namespaced[*batchv1.Job](f.cached.Scope(), f.resource, informer.Options{})
-	set := child.NewSet(ownerKind, noOwners(), cached, f.kube.BatchV1().Jobs, fieldManager)
+	set := child.NewSetOn(ownerKind, noOwners(), cached, f.kube.BatchV1().Jobs, fieldManager)
 	for _, image := range []string{"one", "one", "two"} {
 		if err := ensureMigration(ctx, set, f.owner, image); err != nil {
 			t.Fatal(err)

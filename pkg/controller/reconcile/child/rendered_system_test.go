@@ -136,7 +136,7 @@ func TestOnlyAClusterScopedOwnerHasClusterScopedChildren(t *testing.T) {
 	f, ctx := newFixture(t, rbacv1.SchemeGroupVersion.WithResource("clusterroles")), t.Context()
 	f.other = dynamic.NewForConfigOrDie(plane.ForTest(t).Config()).Resource(f.resource)
 	client := child.Dynamic(f.client, meta.RESTScopeRoot)
-	f.set = child.NewSet(ownerKind, noOwners(), f.cached, client, fieldManager)
+	f.set = child.NewSetOn(ownerKind, noOwners(), f.cached, client, fieldManager)
 	role := func(namespace string) child.Unstructured {
 		return parse(t, `{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {namespace: "`+namespace+`"}}`)
 	}
@@ -155,7 +155,7 @@ func TestOnlyAClusterScopedOwnerHasClusterScopedChildren(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.set = child.NewSet(ownerKind.GroupVersion().WithKind("Namespace"), noOwners(), f.cached, client, fieldManager)
+	f.set = child.NewSetOn(ownerKind.GroupVersion().WithKind("Namespace"), noOwners(), f.cached, client, fieldManager)
 	for range 2 {
 		if _, err := f.set.Apply(ctx, owner, role("other")); err != nil {
 			t.Fatal(err)
@@ -214,7 +214,7 @@ spec:
 			for i, version := range []schema.GroupVersion{v1, v2, v2} {
 				f.requests = nil
 				client := child.Dynamic(f.client, meta.RESTScopeNamespace)
-				set := child.NewSet(version.WithKind("Mover"), noOwners(), f.cached, client, fieldManager)
+				set := child.NewSetOn(version.WithKind("Mover"), noOwners(), f.cached, client, fieldManager)
 				if err := reconcile(set); err != nil {
 					t.Fatal(err)
 				}

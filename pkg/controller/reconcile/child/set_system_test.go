@@ -80,7 +80,7 @@ func TestCreatedJobIsListedAtOnceAndPrunedWithItsPod(t *testing.T) {
 	kube := kubernetes.NewForConfigOrDie(factory.ClientConfig())
 	scope := factory.NewScope(t.Context())
 	cached := shared.Namespaced[*batchv1.Job](scope, batchv1.SchemeGroupVersion.WithResource("jobs"), informer.Options{})
-	jobs := child.NewSet(ownerKind, noOwners(), cached, kube.BatchV1().Jobs, fieldManager)
+	jobs := child.NewSetOn(ownerKind, noOwners(), cached, kube.BatchV1().Jobs, fieldManager)
 	startInformers(t, factory)
 
 	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{GenerateName: "run-"}}
@@ -184,8 +184,8 @@ func TestChildOfAnotherNameOrScopeIsRecreated(t *testing.T) {
 	cachedSecrets.AddEventHandler(queue.EnqueueOwner(kind, owners.GetIndexer()))
 
 	kube := kubernetes.NewForConfigOrDie(factory.ClientConfig())
-	roles := child.NewSet(kind, owners, cachedRoles, child.ClusterScoped(kube.RbacV1().ClusterRoles()), fieldManager)
-	tokens := child.NewSet(kind, owners, cachedSecrets, kube.CoreV1().Secrets, fieldManager)
+	roles := child.NewSetOn(kind, owners, cachedRoles, child.ClusterScoped(kube.RbacV1().ClusterRoles()), fieldManager)
+	tokens := child.NewSetOn(kind, owners, cachedSecrets, kube.CoreV1().Secrets, fieldManager)
 	reconcile := func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 		owner, err := owners.Get(key)
 		if err != nil {

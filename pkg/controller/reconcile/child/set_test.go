@@ -31,6 +31,7 @@ func TestCreateSendsACopyWithTheOwnerAndItsShard(t *testing.T) {
 metadata:
   namespace: prod
   generateName: run-
+  annotations: {` + generationAnnotation + `: owner-uid/0}
   labels: {team: shop, ` + informer.ShardLabel + `: a}
   ownerReferences:
   - {apiVersion: v1, kind: ServiceAccount, name: owner, uid: owner-uid, controller: true, blockOwnerDeletion: true}`)
@@ -82,7 +83,7 @@ func TestListReturnsOnlyTheOwnersChildren(t *testing.T) {
 	for name, prepare := range map[string]func(*shared.Informer[object]){
 		"the first List adds the index": func(*shared.Informer[object]) {},
 		"another Set has added the index": func(cached *shared.Informer[object]) {
-			child.NewSet(ownerKind, noOwners(), cached, new(scriptedServer).client, "other").List(newOwner())
+			child.NewSetOn(ownerKind, noOwners(), cached, new(scriptedServer).client, "other").List(newOwner())
 		},
 		// A reconcile that outlasts the informers must not conclude that its children are missing.
 		"the informer has stopped": func(cached *shared.Informer[object]) {
@@ -99,7 +100,7 @@ func TestListReturnsOnlyTheOwnersChildren(t *testing.T) {
 				}
 			}
 			prepare(cached)
-			set := child.NewSet(ownerKind, noOwners(), cached, new(scriptedServer).client, fieldManager)
+			set := child.NewSetOn(ownerKind, noOwners(), cached, new(scriptedServer).client, fieldManager)
 
 			if diff := cmp.Diff([]string{"prod/a", "prod/b"}, sortedKeys(set.List(newOwner()))); diff != "" {
 				t.Errorf("children of the owner (-want +got):\n%s", diff)
@@ -184,7 +185,7 @@ func TestPruneContinuesAfterAnErrorAndReturnsAll(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	set := child.NewSet(ownerKind, noOwners(), cached, child.ClusterScoped(client), fieldManager)
+	set := child.NewSetOn(ownerKind, noOwners(), cached, child.ClusterScoped(client), fieldManager)
 
 	err := set.Prune(t.Context(), newOwner())
 

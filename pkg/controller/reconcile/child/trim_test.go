@@ -27,7 +27,7 @@ func untrimmedService(ownerUID string) *corev1.Service {
 func TestTrimMetadataKeepsOnlyWhatApplyReads(t *testing.T) {
 	service := untrimmedService("a")
 
-	child.NewTrimmer().TrimMetadata(service)
+	child.NewTrimmer()(service)
 
 	if diff := cmp.Diff(map[string]string{hashAnnotation: "1234"}, service.Annotations); diff != "" {
 		t.Errorf("annotations (-want +got):\n%s", diff)
@@ -46,7 +46,7 @@ func TestTrimMetadataDropsAllManagedFieldsWithoutAController(t *testing.T) {
 	service := untrimmedService("a")
 	service.OwnerReferences = nil
 
-	child.NewTrimmer().TrimMetadata(service)
+	child.NewTrimmer()(service)
 
 	if len(service.ManagedFields) > 0 {
 		t.Errorf("got managedFields %v, want none", service.ManagedFields)
@@ -57,8 +57,8 @@ func TestTrimmedChildrenOfDifferentOwnersShareTheirManagedFields(t *testing.T) {
 	a, b := untrimmedService("a"), untrimmedService("b")
 
 	trimmer := child.NewTrimmer()
-	trimmer.TrimMetadata(a)
-	trimmer.TrimMetadata(b)
+	trimmer(a)
+	trimmer(b)
 
 	if &a.ManagedFields[0] != &b.ManagedFields[0] {
 		t.Errorf("got managedFields at %p and at %p, want one slice", a.ManagedFields, b.ManagedFields)
@@ -75,7 +75,7 @@ func TestTrimMetadataChangesOnlyTheKeyOfTheController(t *testing.T) {
 	service := untrimmedService("a")
 	service.ManagedFields = []metav1.ManagedFieldsEntry{fields("a")}
 
-	child.NewTrimmer().TrimMetadata(service)
+	child.NewTrimmer()(service)
 
 	if diff := cmp.Diff(fields("").FieldsV1, service.ManagedFields[0].FieldsV1); diff != "" {
 		t.Errorf("fields (-want +got):\n%s", diff)

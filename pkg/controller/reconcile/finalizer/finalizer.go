@@ -30,16 +30,16 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// patcher contains the Patch method of a generated client, such as
+// Client contains the Patch method of a generated client, such as
 // kube.AppsV1().Deployments("prod").
-type patcher[T any] interface {
+type Client[T any] interface {
 	Patch(context.Context, string, types.PatchType, []byte, metav1.PatchOptions, ...string) (T, error)
 }
 
 // Add adds the named finalizer to the object on the API server, and returns the updated object. If
 // o already has the finalizer, Add returns o without sending a request. It returns a Conflict if o
 // is stale. It does not modify o.
-func Add[T informer.Type](ctx context.Context, client patcher[T], o T, name string) (T, error) {
+func Add[T informer.Type](ctx context.Context, client Client[T], o T, name string) (T, error) {
 	if slices.Contains(o.GetFinalizers(), name) {
 		return o, nil
 	}
@@ -49,7 +49,7 @@ func Add[T informer.Type](ctx context.Context, client patcher[T], o T, name stri
 // Remove removes the named finalizer from the object on the API server. o is either a T or an
 // *informer.UndecodableError. Remove returns nil if o does not have the finalizer, or if the object
 // no longer exists. It returns a Conflict if o is stale.
-func Remove[T informer.Type](ctx context.Context, client patcher[T], o metav1.Object, name string) error {
+func Remove[T informer.Type](ctx context.Context, client Client[T], o metav1.Object, name string) error {
 	if !slices.Contains(o.GetFinalizers(), name) {
 		return nil
 	}
@@ -64,7 +64,7 @@ func Remove[T informer.Type](ctx context.Context, client patcher[T], o metav1.Ob
 
 // set replaces the finalizers of o with a merge patch. The patch includes the resourceVersion of o,
 // so it fails with a Conflict if o is stale.
-func set[T any](ctx context.Context, client patcher[T], o metav1.Object, finalizers []string) (T, error) {
+func set[T any](ctx context.Context, client Client[T], o metav1.Object, finalizers []string) (T, error) {
 	metadata := map[string]any{"resourceVersion": o.GetResourceVersion(), "finalizers": finalizers}
 	patch, _ := json.Marshal(map[string]any{"metadata": metadata}) // cannot fail: only strings
 	return client.Patch(ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{})

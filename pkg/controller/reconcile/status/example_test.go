@@ -20,14 +20,14 @@ func Example() {
 	client := &fakeClient{}
 	events := record.NewFakeRecorder(1)
 
-	changed := app.DeepCopy()
-	changed.Status.ObservedGeneration = app.Generation
-	status.Set(&changed.Status.Conditions, app.Generation, status.Degraded("Paused", "the rollout is paused"), status.State{})
-	if err := status.Update(context.Background(), client, events, app, changed); err != nil {
+	err := status.Update(context.Background(), client, events, app, func(app *v1alpha1.WebApp) {
+		status.Set(&app.Status.Conditions, app.Generation, status.Degraded("Paused", "the rollout is paused"))
+	})
+	if err != nil {
 		log.Fatal(err)
 	}
 
-	for _, c := range changed.Status.Conditions {
+	for _, c := range client.updated.Status.Conditions {
 		fmt.Println(c.Type, c.Status)
 	}
 	fmt.Println(<-events.Events)

@@ -4,11 +4,10 @@
 // Reconcile computes a [State], [Set] converts the State to conditions, and [Update] writes the
 // status if it changed:
 //
-//	changed := app.DeepCopy()
-//	changed.Status.ObservedGeneration = app.Generation
 //	state := status.Ready("Available", "all pods are running")
-//	status.Set(&changed.Status.Conditions, app.Generation, state, status.State{})
-//	err := status.Update(ctx, client, events, app, changed)
+//	err := status.Update(ctx, client, events, app, func(app *api.App) {
+//		status.Set(&app.Status.Conditions, app.Generation, state)
+//	})
 //
 // Deployment tools interpret the states as follows:
 //
@@ -27,7 +26,7 @@
 // # Limits
 //
 // kstatus reports an object without a status as Current. It detects an outdated status only through
-// status.observedGeneration. Add that field to your status type, set it before each Update, and
+// status.observedGeneration. Add that field to your status type, so that Update sets it, and
 // give it a default in the CRD:
 //
 //	// +kubebuilder:default={"observedGeneration":-1}
@@ -39,9 +38,7 @@ package status
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
-	"reflect"
 	"regexp"
 	"strconv"
 	"strings"
@@ -49,7 +46,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
@@ -163,13 +159,14 @@ func CauseFirst(message string) string { return rejectedObject.ReplaceAllString(
 var validReason = regexp.MustCompile(`^[A-Za-z]([A-Za-z0-9_,:]{0,126}[A-Za-z0-9_])?$`)
 
 // Set updates conditions to reflect the State s, and records generation as their
-// observedGeneration. s determines the Ready, Progressing, Degraded and Stalled conditions. missing
-// determines the DependenciesReady condition, and must be the zero State if all dependencies exist.
-// Conditions of other types are kept.
+// observedGeneration. s determines the Ready, Progressing, Degraded and Stalled conditions.
+// Conditions of other types are kept. DependenciesReady is False if one of the optional
+// dependencies is not the zero State. See [DependenciesNotFound].
 //
 // Set sanitizes the messages, and replaces an invalid reason with "Unknown". Otherwise the API
 // server could reject the whole status update, and the object would keep its outdated status.
-func Set(conditions *[]metav1.Condition, generation int64, s, missing State) {
+func Set(conditions *[]metav1.Condition, generation int64, s State, dependencies ...State) {
+	missing := cmp.Or(dependencies...)
 	set := func(conditionType string, isTrue bool, reason, message string) {
 		c := metav1.Condition{Type: conditionType, Status: metav1.ConditionFalse, ObservedGeneration: generation,
 			Reason: reason, Message: Sanitize(message)}
@@ -218,40 +215,4 @@ func Sanitize(text string) string {
 	}
 	// Truncating can split a multibyte character, so remove any invalid bytes.
 	return strings.ToValidUTF8(text[:head]+cut+text[len(text)-tail:], "")
-}
-
-// Conditions returns the status.conditions of o, or nil if o has no conditions. o must be a
-// pointer, and can be of any API type, including unstructured. The result can share memory with o.
-func Conditions(o metav1.Object) []metav1.Condition {
-	switch field := conditionsField(o).(type) {
-	case nil:
-		return nil
-	case []metav1.Condition:
-		return field
-	default: // unstructured, or another condition type such as corev1.NodeCondition
-		var conditions []metav1.Condition
-		if data, err := json.Marshal(field); err == nil {
-			// Ignore the error. A field with an unexpected type stays empty, and the remaining
-			// fields are still useful.
-			_ = json.Unmarshal(data, &conditions)
-		}
-		return conditions
-	}
-}
-
-// conditionsField returns the status.conditions field of o without converting its type, or nil if o
-// has no such field.
-func conditionsField(o metav1.Object) any {
-	if u, ok := o.(*unstructured.Unstructured); ok {
-		status, _ := u.Object["status"].(map[string]any)
-		return status["conditions"]
-	}
-	status := reflect.Indirect(reflect.ValueOf(o).Elem().FieldByName("Status"))
-	if status.Kind() != reflect.Struct {
-		return nil
-	}
-	if field := status.FieldByName("Conditions"); field.IsValid() {
-		return field.Interface()
-	}
-	return nil
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
@@ -41,7 +42,7 @@ func describe(conditions []metav1.Condition) []string {
 // conditionsOf returns the conditions of an object in that state, with all its dependencies.
 func conditionsOf(state status.State) []metav1.Condition {
 	var conditions []metav1.Condition
-	status.Set(&conditions, 1, state, status.State{})
+	status.Set(&conditions, 1, state)
 	return conditions
 }
 
@@ -148,7 +149,7 @@ func TestSetKeepsOtherConditionsAndUnchangedTransitionTimes(t *testing.T) {
 		{Type: "Progressing", Status: metav1.ConditionTrue, LastTransitionTime: longAgo},
 	}
 
-	status.Set(&conditions, 1, status.Degraded("Paused", ""), status.State{})
+	status.Set(&conditions, 1, status.Degraded("Paused", ""))
 
 	for conditionType, wantKept := range map[string]bool{"example.com/Audited": true, "Ready": true, "Progressing": false} {
 		c := meta.FindStatusCondition(conditions, conditionType)
@@ -197,7 +198,7 @@ func TestConditionsReadsAnyType(t *testing.T) {
 		"empty unstructured":     {&unstructured.Unstructured{}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(test.want, status.Conditions(test.object), cmpopts.EquateEmpty()); diff != "" {
+			if diff := cmp.Diff(test.want, statusfield.Conditions(test.object), cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("conditions (-want +got):\n%s", diff)
 			}
 		})

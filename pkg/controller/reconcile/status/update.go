@@ -1,54 +1,79 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// typedClient contains the methods of a generated client that this package uses. For example,
+// Client contains the methods of a generated client that this package uses. For example,
 // kube.AppsV1().Deployments("prod") and kube.CoreV1().Nodes() implement it.
-type typedClient[T any] interface {
+type Client[T any] interface {
 	UpdateStatus(context.Context, T, metav1.UpdateOptions) (T, error)
 	Patch(context.Context, string, types.PatchType, []byte, metav1.PatchOptions, ...string) (T, error)
 }
 
-// Update writes the status of changed to the API server. o is the cached object, and changed is a
-// deep copy of o that the caller modified. If the two are equal, Update sends no request. client is
-// the generated client of any kind that has a status subresource. Update returns the client's error
-// unwrapped, for example a Conflict if o is stale.
+// Update writes the status of the cached object o. It makes a deep copy of o, calls change on the
+// copy, and sets status.observedGeneration if the type has that field. It sends no request if the
+// copy still equals o. Never modify o itself.
 //
 // Update also records an Event when the status or the reason of the Ready condition changes. The
 // Event is Normal if the object is Ready, and a Warning if it is not. No Event is recorded if the
 // object is Progressing.
-func Update[T informer.Type](ctx context.Context, client typedClient[T], events record.EventRecorder, o, changed T) error {
-	// reflect.DeepEqual is faster, so try it first. It is too strict to be the only check.
-	if reflect.DeepEqual(o, changed) || equality.Semantic.DeepEqual(o, changed) {
+//
+// Update returns a Conflict if o is stale. If the CRD lacks a field, Update writes the other fields
+// and returns an error that names the field.
+func Update[T informer.Type](ctx context.Context, client Client[T], events record.EventRecorder, o T, change func(T)) error {
+	original, changed := o.DeepCopyObject(), o.DeepCopyObject().(T)
+	change(changed)
+	statusfield.SetObservedGeneration(changed)
+	if !isEqual(original, o) {
+		// Repair the cache. Otherwise the retry would find no difference, and would succeed.
+		reflect.ValueOf(o).Elem().Set(reflect.ValueOf(original).Elem())
+		return errors.New("update the status: the function has modified the cached object: modify the function's argument instead")
+	}
+	if isEqual(o, changed) {
 		return nil
 	}
-	if _, err := client.UpdateStatus(ctx, changed, metav1.UpdateOptions{}); err != nil {
-		return err
+	var prunedErr error
+	_, err := client.UpdateStatus(ctx, changed, metav1.UpdateOptions{FieldValidation: metav1.FieldValidationStrict})
+	if apierrors.IsBadRequest(err) {
+		prunedErr = fmt.Errorf("the API server has dropped a field, so generate and apply the CRD again: %w", err)
+		_, err = client.UpdateStatus(ctx, changed, metav1.UpdateOptions{FieldValidation: metav1.FieldValidationIgnore})
 	}
-	recordTransition(events, o, changed)
-	return nil
+	if apierrors.IsNotFound(err) {
+		return fmt.Errorf("the object was just deleted, or its CRD lacks the status subresource (+kubebuilder:subresource:status): %w", err)
+	}
+	if err == nil {
+		recordTransition(events, o, changed)
+	}
+	return cmp.Or(err, prunedErr)
 }
+
+// isEqual tries reflect.DeepEqual first, which is faster, but too strict to be the only check.
+func isEqual(a, b any) bool { return reflect.DeepEqual(a, b) || equality.Semantic.DeepEqual(a, b) }
 
 // recordTransition records an Event if the status or the reason of the Ready condition differs
 // between o and changed. It records no Event if changed is Progressing.
 func recordTransition(events record.EventRecorder, o, changed informer.Object) {
-	conditions := Conditions(changed)
-	before, after := meta.FindStatusCondition(Conditions(o), ready), meta.FindStatusCondition(conditions, ready)
+	conditions := statusfield.Conditions(changed)
+	before, after := meta.FindStatusCondition(statusfield.Conditions(o), ready), meta.FindStatusCondition(conditions, ready)
 	if after == nil {
 		return
 	}
@@ -65,11 +90,11 @@ func recordTransition(events record.EventRecorder, o, changed informer.Object) {
 
 // ReportUndecodable reports an object that cannot be decoded into its Go type. It sets the object's
 // state to Degraded and records a Warning Event. Both messages include a command that fixes the
-// object. resource is the object's informer or its GroupResource.
+// object.
 //
 // ReportUndecodable always returns an error, and Reconcile should return that error. It is the
 // error of the status patch if the patch fails, and otherwise o itself.
-func ReportUndecodable[T informer.Type](ctx context.Context, resource fmt.Stringer, client typedClient[T],
+func ReportUndecodable[T informer.Type](ctx context.Context, resource schema.GroupResource, client Client[T],
 	events record.EventRecorder, o *informer.UndecodableError) error {
 	message := fmt.Sprintf("%v. Until that is fixed, the spec has no effect. To fix it: %s", o, o.Fix(resource.String()))
 	state := Degraded("Undecodable", message)

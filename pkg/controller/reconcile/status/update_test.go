@@ -25,7 +25,7 @@ var (
 func newApp(conditions []metav1.Condition) *v1alpha1.WebApp {
 	return &v1alpha1.WebApp{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web", Generation: 3, ResourceVersion: "7"},
-		Status:     v1alpha1.WebAppStatus{Conditions: conditions},
+		Status:     v1alpha1.WebAppStatus{ObservedGeneration: 3, Conditions: conditions},
 	}
 }
 
@@ -98,7 +98,7 @@ func TestUpdateWritesChangesAndRecordsTransitionsOfReady(t *testing.T) {
 			client, events := &fakeClient{err: test.response}, record.NewFakeRecorder(10)
 			cached, changed := newApp(test.before), newApp(test.after)
 
-			err := status.Update(t.Context(), client, events, cached, changed)
+			err := status.Update(t.Context(), client, events, cached, func(app *v1alpha1.WebApp) { app.Status = changed.Status })
 
 			if !errors.Is(err, test.response) {
 				t.Errorf("got error %v, want %v", err, test.response)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/internal/pause"
-	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
 )
 
 // Controller holds the metrics that one controller records while it runs. It is safe for concurrent
@@ -72,7 +72,7 @@ func (c *Controller) SetStalled(stage string, count int) {
 
 // recordReconcile records how long a reconcile took and how long its key waited in the queue.
 func (c *Controller) recordReconcile(outcome controller.Outcome) {
-	c.reconcileDuration.WithLabelValues(string(outcome.Result)).Observe(outcome.Duration.Seconds())
+	c.reconcileDuration.WithLabelValues(string(outcome.Type)).Observe(outcome.Duration.Seconds())
 	c.queueDuration.WithLabelValues(outcome.Priority.String()).Observe(outcome.QueueDuration.Seconds())
 }
 
@@ -132,6 +132,6 @@ func (c *Controller) ConvergenceHandler(isPausable bool) cache.ResourceEventHand
 }
 
 func isReady(o metav1.Object) bool {
-	ready := meta.FindStatusCondition(status.Conditions(o), "Ready")
+	ready := meta.FindStatusCondition(statusfield.Conditions(o), "Ready")
 	return ready != nil && ready.Status == metav1.ConditionTrue && ready.ObservedGeneration == o.GetGeneration()
 }

@@ -21,12 +21,12 @@ func collectFailing(samples chan<- prometheus.Metric, queue *controller.Queue) {
 		if e.Last.ConsecutiveFailures > 0 {
 			failing++
 			longest = max(longest, time.Since(e.Last.FailingSince))
-			if e.Last.Result != controller.ResultTerminal && e.Last.Result != controller.ResultBlocked {
+			if e.Last.Type != controller.OutcomeTerminal && e.Last.Type != controller.OutcomeBlocked {
 				retrying++
 			}
 		}
 	}
-	labels := prometheus.Labels{"controller": queue.Name}
+	labels := prometheus.Labels{"controller": queue.Name()}
 	samples <- gauge("steadwatch_failing_objects", "Number of objects whose latest reconcile failed.", labels, float64(failing))
 	samples <- gauge("steadwatch_retrying_objects", "Number of failing objects whose error is neither terminal, Invalid nor AlreadyExists.",
 		labels, float64(retrying))
@@ -38,8 +38,8 @@ func collectFailing(samples chan<- prometheus.Metric, queue *controller.Queue) {
 // priority. It reads the time from the queue, which includes running reconciles. A counter that is
 // incremented after each reconcile would miss a reconcile that hangs.
 func collectWorkerSeconds(samples chan<- prometheus.Metric, queue *controller.Queue) {
-	for priority := range queue.Options.Shares {
-		labels := prometheus.Labels{"controller": queue.Name, "priority": priority.String()}
+	for priority := range queue.Options().Shares {
+		labels := prometheus.Labels{"controller": queue.Name(), "priority": priority.String()}
 		seconds := queue.WorkerSeconds(priority)
 		samples <- counter("steadwatch_worker_seconds_total", "Total time that workers spent on reconciles, by priority.", labels, seconds)
 	}

@@ -1,0 +1,83 @@
+// Package statusfield accesses the conventional fields in the status of an object of any kind.
+package statusfield
+
+import (
+	"encoding/json"
+	"reflect"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+// Conditions returns the status.conditions of o, or nil if o has no conditions. o must be a
+// pointer, and can be of any API type, including unstructured. The result can share memory with o.
+func Conditions(o metav1.Object) []metav1.Condition {
+	switch field := get(o, "Conditions", "conditions").(type) {
+	case nil:
+		return nil
+	case []metav1.Condition:
+		return field
+	default: // unstructured, or another condition type such as corev1.NodeCondition
+		var conditions []metav1.Condition
+		if data, err := json.Marshal(field); err == nil {
+			// Ignore the error. A field with an unexpected type stays empty, and the remaining
+			// fields are still useful.
+			_ = json.Unmarshal(data, &conditions)
+		}
+		return conditions
+	}
+}
+
+// ObservedGeneration returns the older of status.observedGeneration and the observedGeneration of
+// the Ready condition. It ignores a field that is not set, and returns 0 if neither is set.
+func ObservedGeneration(o metav1.Object) int64 {
+	observed, _ := get(o, "ObservedGeneration", "observedGeneration").(int64)
+	ready := meta.FindStatusCondition(Conditions(o), "Ready")
+	if ready == nil || ready.ObservedGeneration == 0 {
+		return observed
+	}
+	if observed == 0 {
+		return ready.ObservedGeneration
+	}
+	return min(observed, ready.ObservedGeneration)
+}
+
+// IsOutdated reports whether the status of o describes an older generation. It returns false
+// for an object that is being deleted, which might only wait for another controller's finalizer.
+func IsOutdated(o metav1.Object) bool {
+	observed := ObservedGeneration(o)
+	return observed != 0 && observed < o.GetGeneration() && o.GetDeletionTimestamp() == nil
+}
+
+// SetObservedGeneration copies the generation of o to its status, unless its Go type has no such
+// field.
+func SetObservedGeneration(o metav1.Object) {
+	if u, ok := o.(*unstructured.Unstructured); ok {
+		// This fails only if the status is not a map. The API server reports that mistake.
+		_ = unstructured.SetNestedField(u.Object, o.GetGeneration(), "status", "observedGeneration")
+	} else if field := typedField(o, "ObservedGeneration"); field.CanInt() {
+		field.SetInt(o.GetGeneration())
+	} else if field.IsValid() && field.Type() == reflect.TypeFor[*int64]() {
+		field.Set(reflect.ValueOf(new(o.GetGeneration())))
+	}
+}
+
+// get returns the value of a field in the status of o, or nil if o has no such field.
+func get(o metav1.Object, goName, jsonName string) any {
+	if u, ok := o.(*unstructured.Unstructured); ok {
+		status, _ := u.Object["status"].(map[string]any)
+		return status[jsonName]
+	}
+	if field := reflect.Indirect(typedField(o, goName)); field.IsValid() {
+		return field.Interface()
+	}
+	return nil
+}
+
+func typedField(o metav1.Object, name string) reflect.Value {
+	if status := reflect.Indirect(reflect.ValueOf(o).Elem().FieldByName("Status")); status.Kind() == reflect.Struct {
+		return status.FieldByName(name)
+	}
+	return reflect.Value{}
+}

@@ -1,0 +1,82 @@
+package status_test
+
+import (
+	"strings"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
+)
+
+// widgetCRD has the status subresource only in version v1.
+const widgetCRD = `
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: widgets.example.com}
+spec:
+  group: example.com
+  scope: Cluster
+  names: {plural: widgets, kind: Widget}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    schema: &schema
+      openAPIV3Schema:
+        type: object
+        properties:
+          status: {type: object, properties: {phase: {type: string}}}
+  - {name: v2, served: true, storage: false, schema: *schema}
+`
+
+func TestUpdateNamesMistakes(t *testing.T) {
+	control, ctx := controlplane.ForTest(t, controlplane.Config{}), t.Context()
+	if err := control.Apply(ctx, []byte(widgetCRD)); err != nil {
+		t.Fatal(err)
+	}
+	for name, test := range map[string]struct {
+		version            string
+		modifiesCache      bool
+		wantErr, wantPhase string
+	}{
+		"pruned-field":   {version: "v1", wantErr: `unknown field "status.seeded"`, wantPhase: "Done"},
+		"no-subresource": {version: "v2", wantErr: "lacks the status subresource"},
+		"modified-cache": {version: "v1", modifiesCache: true, wantErr: "has modified the cached object"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			version := schema.GroupVersion{Group: "example.com", Version: test.version}
+			client := dynamic.NewForConfigOrDie(control.Config()).Resource(version.WithResource("widgets"))
+			cached, err := client.Create(ctx, &unstructured.Unstructured{Object: map[string]any{
+				"apiVersion": version.String(), "kind": "Widget", "metadata": map[string]any{"name": name},
+			}}, metav1.CreateOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			err = status.Update(ctx, client, &record.FakeRecorder{}, cached, func(widget *unstructured.Unstructured) {
+				if test.modifiesCache {
+					widget = cached
+				}
+				widget.Object["status"] = map[string]any{"phase": "Done", "seeded": true}
+			})
+
+			if err == nil || !strings.Contains(err.Error(), test.wantErr) {
+				t.Errorf("got error %v, want %q in it", err, test.wantErr)
+			}
+			live, err := client.Get(ctx, name, metav1.GetOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, _, _ := unstructured.NestedString(live.Object, "status", "phase"); got != test.wantPhase {
+				t.Errorf("got the phase %q, want %q", got, test.wantPhase)
+			}
+		})
+	}
+}
