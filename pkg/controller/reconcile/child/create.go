@@ -110,7 +110,7 @@ func (s *Set[T]) create(ctx context.Context, owner metav1.Object, send func() (T
 		if err != nil {
 			klog.FromContext(ctx).Error(err, "Cannot read the owner, creating its child anyway", "resource", s.resource)
 		}
-		s.created.forget(owner.GetUID())
+		s.created.byOwner.Remove(owner.GetUID())
 	}
 	child, err := send()
 	if err == nil {
