@@ -31,7 +31,8 @@ type Client[T any] interface {
 
 // Update writes the status of the cached object o. It makes a deep copy of o, calls change on the
 // copy, and sets status.observedGeneration if the type has that field. It sends no request if the
-// copy still equals o. Never modify o itself.
+// copy still equals o. Never modify o itself. An unstructured object always gets the observed
+// generation, so its CRD must have that field.
 //
 // Update also records an Event when the status or the reason of the Ready condition changes. The
 // Event is Normal if the object is Ready, and a Warning if it is not. No Event is recorded if the
