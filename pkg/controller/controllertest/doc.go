@@ -1,5 +1,8 @@
-// Package controllertest groups packages that help to test a controller. It contains no code
-// itself.
+// Package controllertest helps to test a controller that runs on Steadwatch's manager. [NewFixture]
+// sets up a controller for a unit test, and [StartProcess] runs the whole program against a real
+// API server. The project that cmd/scaffold creates uses both.
+//
+// The following packages work with any controller, whether or not it is built on Steadwatch:
 //
 //   - [github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep] runs a test scenario
 //     with injected faults, or with an upgrade of the controller.
@@ -8,6 +11,4 @@
 //   - [github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy] delays, blocks
 //     and fails requests to an API server.
 //   - [github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll] waits for a condition.
-//
-// These packages work with any controller, whether or not it is built on Steadwatch.
 package controllertest
