@@ -23,12 +23,19 @@ demo: ## compare Steadwatch with client-go under four faults, on a local control
 lab: ## follow one change through the informer pipeline, on a local control plane; docs/pipeline.md has exercises
 	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ example.com/platform/byhand-plain ./lab && bin/lab
 
+# "make test" tests the packages in these directories, and "make test-e2e" tests all other packages.
+QUICK_TESTS = ^(pkg/|cmd/|docs$$|hack/e2e/smoke$$)
+
 .PHONY: test
-test: ## run the tests on a real API server; WHAT=webapp selects packages by directory, and ARGS are flags for go test
-	hack/goenv.sh hack/test.sh $(ARGS)
+test: ## test the library and both controllers, on a real API server; WHAT=webapp selects from all packages; ARGS are flags for go test
+	WHAT=$${WHAT:-'$(QUICK_TESTS)'} hack/goenv.sh hack/test.sh $(ARGS)
+
+.PHONY: test-e2e
+test-e2e: ## run the remaining tests: the end-to-end tests, the examples and the programs in hack
+	EXCEPT='$(QUICK_TESTS)' hack/goenv.sh hack/test.sh $(ARGS)
 
 .PHONY: test-race
-test-race: ## run the tests with the race detector; this recompiles everything and needs a C compiler
+test-race: ## run both sets of tests with the race detector; this recompiles everything and needs a C compiler
 	hack/test.sh -race $(ARGS)
 
 .PHONY: sweep

@@ -15,7 +15,7 @@ jobs:
     with:
       script: .ci/run
 
-  # The README's two commands, with the system's bash 3.2, make and BSD tools. Tests that need Linux or another program skip.
+  # The README's commands, with the system's bash 3.2, make and BSD tools. Tests that need Linux or another program skip.
   macos:
     runs-on: macos-15
     timeout-minutes: 60
@@ -28,7 +28,7 @@ jobs:
         go-version: "1.26"
         cache-dependency-path: "**/go.sum"
     - run: make demo ARGS=-once
-    - run: env -u CI make test
+    - run: env -u CI make test test-e2e
 
   # The library supports two versions of client-go, and go.mod has the older one.
   next-client-go:
