@@ -32,7 +32,7 @@ func main() {
 		options.Only, err = regexp.Compile(expression)
 		return err
 	})
-	flag.BoolVar(&options.Verbose, "v", false, "print all lists in the report in full, such as the fields that were not compared")
+	flag.BoolVar(&options.Verbose, "v", false, "also print the controller's log, the harmless changes of an upgrade, and all lists in full")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: sweep [-v] [-run REGEXP] SCENARIO.yaml\n\n"+
 			"Tests a controller by running a scenario once for each fault, such as a crash or a failed request.\n"+
@@ -65,7 +65,9 @@ func run(file string, options sweep.Options) (*sweep.Report, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	options.Repeat = func(run string) string { return fmt.Sprintf("%s -run '^%s$' %s", quote(os.Args[0]), run, quote(file)) }
+	options.Repeat = func(run string) string {
+		return fmt.Sprintf("%s -v -run '^%s$' %s", quote(os.Args[0]), run, quote(file))
+	}
 	return sweep.Run(ctx, scenario, options)
 }
 

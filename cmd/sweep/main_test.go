@@ -65,6 +65,7 @@ func TestInvalidScenario(t *testing.T) {
 		controller + steps + "settle: 2x":                                             "settle: ",
 		controller + steps + "crds: [none]":                                           "crds: ",
 		controller + steps + "ignore: [status]":                                       `invalid ignore entry "status"`,
+		controller + steps + "knownFailures: [{run: upgrade}]":                        "needs a run and a reason",
 		controller + steps + "baselines: 1":                                           "baselines is 1",
 		controller + steps + "upgrade: {afterStep: 1}":                                "upgrade.previous.command: missing",
 		controller + steps + "upgrade: {previous: {command: ['true']}}":               "upgrade.afterStep is 0",

@@ -19,6 +19,11 @@ const installation = `
 {apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: operator-system}}
 `
 
+// The operator reacts to the second step, so that an upgrade after the first step is seen to work.
+const recipeSteps = `steps:
+- {apply: {apiVersion: v1, kind: ConfigMap, metadata: {name: other}}, noFaults: true}
+- {apply: ` + configMap + `, want: {apiVersion: v1, kind: Secret}}`
+
 // Each recipe of docs/sweep.md is the beginning of a scenario, for an operator that needs it.
 func TestRecipesOfTheGuide(t *testing.T) {
 	guide, err := os.ReadFile("../../docs/sweep.md")
@@ -42,14 +47,14 @@ func TestRecipesOfTheGuide(t *testing.T) {
 			if recipe == nil {
 				t.Fatalf("got no recipe after %q", test.heading)
 			}
-			cmd, stderr := command(t, recipe[1]+"steps: [{apply: "+configMap+", want: {apiVersion: v1, kind: Secret}}]")
+			cmd, stderr := command(t, recipe[1]+recipeSteps)
 			cmd.Args = []string{cmd.Args[0], "-run", test.run, "scenario.yaml"}
 			writeProject(t, cmd.Dir, test.needs)
 			writeProject(t, filepath.Join(cmd.Dir, "previous"), test.needs)
 
 			report, err := cmd.Output()
 
-			if err != nil || !strings.HasPrefix(string(report), "0 of 1 runs have findings") {
+			if err != nil || !strings.Contains(string(report), "0 of 1 runs have findings. Passed: 1") {
 				t.Errorf("got %v, want one run without findings:\n%s%s", err, stderr, report)
 			}
 		})

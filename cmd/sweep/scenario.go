@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -31,6 +32,8 @@ type scenarioFile struct {
 	Timeout     string   `json:"timeout"`
 	Baselines   int      `json:"baselines"`
 	Parallel    int      `json:"parallel"`
+
+	KnownFailures []sweep.KnownFailure `json:"knownFailures"`
 }
 
 type upgrade struct {
@@ -66,6 +69,7 @@ func readScenario(path string) (s sweep.Scenario, _ error) {
 		return s, err
 	}
 	s = sweep.Scenario{ClusterWide: file.ClusterWide, Ignore: file.Ignore, Baselines: file.Baselines, Parallel: file.Parallel}
+	s.KnownFailures = file.KnownFailures
 	if s.Controller, err = file.Controller.find(dir); err != nil {
 		return s, fmt.Errorf("controller.command: %w", err)
 	}
@@ -74,10 +78,10 @@ func readScenario(path string) (s sweep.Scenario, _ error) {
 			return s, fmt.Errorf("actor.command: %w", err)
 		}
 	}
-	if s.Settle, err = parseDuration(file.Settle); err != nil {
+	if s.Settle, err = time.ParseDuration(cmp.Or(file.Settle, "0")); err != nil {
 		return s, fmt.Errorf("settle: %w", err)
 	}
-	if s.Timeout, err = parseDuration(file.Timeout); err != nil {
+	if s.Timeout, err = time.ParseDuration(cmp.Or(file.Timeout, "0")); err != nil {
 		return s, fmt.Errorf("timeout: %w", err)
 	}
 	if s.CRDs, err = findFiles(dir, file.CRDs); err != nil {
@@ -188,13 +192,6 @@ func toYAML(dir string, value any) (string, error) {
 	}
 	data, err := json.Marshal(value)
 	return string(data), err
-}
-
-func parseDuration(text string) (time.Duration, error) {
-	if text == "" {
-		return 0, nil
-	}
-	return time.ParseDuration(text)
 }
 
 func resolve(dir, path string) string {

@@ -229,10 +229,6 @@ func TestSweepGuide(t *testing.T) {
 		}
 	}
 	paste("", 1, block("text"))
-	inREADME := regexp.MustCompile("(?s)```text\n(.*?)```").FindStringSubmatch(e2e.ReadFile(t, "../../../README.md"))[1]
-	if err := e2e.Contains(block("text"), inREADME); err != nil {
-		t.Errorf("the report in the README: %v", err)
-	}
 
 	source, err := filepath.Abs("../../../docs/examples/issuer/main.go")
 	if err != nil {

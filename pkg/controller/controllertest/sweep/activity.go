@@ -71,3 +71,13 @@ func (a *activity) waitFor(ctx context.Context, condition func() (bool, error)) 
 		}
 	}
 }
+
+// sleep waits for the duration d. If ctx is canceled first, sleep returns the cause of the
+// cancellation.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
+}

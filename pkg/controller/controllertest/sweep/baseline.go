@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/util/sets"
-
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
@@ -17,21 +15,6 @@ type baseline struct {
 	*compare.Baseline
 	commonRequests
 	secrets []string // Secret data to redact from the expected values
-}
-
-// commonRequests holds the requests that the controller sent in every run without faults.
-type commonRequests struct {
-	// writes lists the write requests, except for writes during startup.
-	writes []writeID
-	// reads lists the GET and LIST requests, except for watches and for reads during startup.
-	reads []readID
-	// occasional describes the requests that the controller sent in only some of the runs.
-	occasional []string
-	// listedAtStart holds the resources that the controller lists or watches during startup.
-	listedAtStart sets.Set[string]
-	// watched holds the resources that the controller watches and that the controller or a step
-	// writes.
-	watched sets.Set[string]
 }
 
 func newBaseline(runs []*result, steps int, ignore compare.IgnoreList) (*baseline, error) {
@@ -49,7 +32,7 @@ func newBaseline(runs []*result, steps int, ignore compare.IgnoreList) (*baselin
 	var err error
 	if b.Baseline, err = compare.NewBaseline(outcomes, ignore); err != nil {
 		// The error contains names but no values, so it needs no redaction.
-		return nil, errors.New(err.Error() + "\n" + first.describeTrace(true))
+		return nil, errors.New(err.Error() + "\n" + first.describeTrace())
 	}
 	return b, nil
 }
@@ -67,34 +50,22 @@ func findCommonRequests(runs []*result) commonRequests {
 		}
 		reads[i] = slices.DeleteFunc(slices.Clone(r.requests.reads), func(id readID) bool { return id.step == startup })
 	}
-
-	var occasionalWrites []writeID
-	var occasionalReads []readID
-	common.writes, occasionalWrites = partitionByPresence(writes)
+	var occasionalReads []string
+	common.writes, common.occasional = partitionByPresence(writes)
 	common.reads, occasionalReads = partitionByPresence(reads)
-	for _, id := range occasionalWrites {
-		common.occasional = append(common.occasional, fmt.Sprintf("%s (number %d in step %d)", id, id.nth, id.step+1))
-	}
-	for _, id := range occasionalReads {
-		common.occasional = append(common.occasional, fmt.Sprintf("%s (in step %d)", id, id.step+1))
-	}
+	common.occasional = append(common.occasional, occasionalReads...)
 	return common
 }
 
-// partitionByPresence splits the items of the given lists into two groups. inAll holds the items
-// that appear in every list, and inSome holds all other items. Each item is returned once, in order
-// of first appearance.
-func partitionByPresence[T comparable](lists [][]T) (inAll, inSome []T) {
-	seen := sets.New[T]()
-	for _, item := range slices.Concat(lists...) {
-		switch {
-		case seen.Has(item):
-		case slices.ContainsFunc(lists, func(list []T) bool { return !slices.Contains(list, item) }):
-			inSome = append(inSome, item)
-		default:
-			inAll = append(inAll, item)
+// partitionByPresence splits the requests of several runs into two groups. inAll holds the requests
+// that every run sent, in the order of the first run. inSome describes all other requests.
+func partitionByPresence[ID writeID | readID](runs [][]ID) (inAll []ID, inSome []string) {
+	for _, id := range slices.Concat(runs...) {
+		if slices.ContainsFunc(runs, func(sent []ID) bool { return !slices.Contains(sent, id) }) {
+			inSome = append(inSome, fmt.Sprint(id))
+		} else if !slices.Contains(inAll, id) {
+			inAll = append(inAll, id)
 		}
-		seen.Insert(item)
 	}
 	return inAll, inSome
 }

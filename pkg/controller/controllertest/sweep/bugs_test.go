@@ -54,6 +54,10 @@ var bugs = map[string]bug{
 		oneJobAtATime, []sweep.Step{{Apply: spec("a: run")}, {Patch: spec("b: run")}},
 		"step1-late-jobs-batch", "Job/b (creations): got 1, expected 0",
 	},
+	"requeue-with-stale-cache": {
+		createOnEachTick, []sweep.Step{{Apply: spec(""), Want: "{apiVersion: v1, kind: Secret}"}},
+		"step1-late-after-create-Secret-token", "Secret/token-* (creations): got ",
+	},
 	"create-or-update": {
 		finalizeByCreateOrUpdate, []sweep.Step{{Apply: spec("v: '1'")}, {Delete: spec(""), Gone: spec("")}},
 		"step2-catch-up-after-update-ConfigMap-spec", "ConfigMap/spec (creations): got 1, expected 0",
@@ -197,6 +201,21 @@ func oneJobAtATime(c *toy, isBuggy bool) reconcileFunc {
 			}
 		}
 		return nil
+	}
+}
+
+// createOnEachTick checks every two seconds whether its cache holds a Secret, and creates one if not.
+func createOnEachTick(c *toy, isBuggy bool) reconcileFunc {
+	cached := c.informers.Core().V1().Secrets().Lister()
+	return func(*corev1.ConfigMap) error {
+		defer c.queue.AddAfter("spec", 2*time.Second)
+		if secrets, err := cached.List(labels.Everything()); err != nil || len(secrets) > 0 {
+			return err
+		}
+		if isBuggy {
+			return c.ensureSecret(metav1.ObjectMeta{GenerateName: "token-"})
+		}
+		return c.ensureSecret(named("token"))
 	}
 }
 

@@ -1,8 +1,11 @@
 package sweep
 
 import (
+	"maps"
 	"slices"
 	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
@@ -11,7 +14,8 @@ import (
 // that it finds in a result.
 type checker struct {
 	*run
-	result *result
+	result   *result
+	baseline *baseline // nil in the baseline runs and in the upgrade run
 
 	beforeStep Objects // the objects after the last step that was checked
 	// beforeRestart holds the state from just before an idle controller was restarted. It is reset
@@ -19,11 +23,6 @@ type checker struct {
 	beforeRestart compare.State
 	// skipped is set once a step was executed before the previous step was complete.
 	skipped *compare.SkippedStep
-}
-
-func newChecker(r *run, res *result) *checker {
-	res.outcomes = map[int]compare.Outcome{}
-	return &checker{run: r, result: res}
 }
 
 // currentState returns the current fields of the tracked objects, normalized so that they can be
@@ -124,9 +123,14 @@ func (c *checker) checkInvariant(h history) []compare.Finding {
 	if c.scenario.Invariant == nil {
 		return nil
 	}
-	if err := h.replay(c.scenario.Invariant); err != nil {
-		// The text is normalized so that runs with the same violation are grouped together.
-		return []compare.Finding{failure("the invariant", "", c.normalizer.Text(err.Error()))}
+	current := map[objectID]*unstructured.Unstructured{}
+	for _, e := range h {
+		before := slices.Collect(maps.Values(current))
+		e.applyTo(current)
+		if err := c.scenario.Invariant(before, slices.Collect(maps.Values(current))); err != nil {
+			// The text is normalized so that runs with the same violation are grouped together.
+			return []compare.Finding{failure("the invariant", "", c.normalizer.Text(err.Error()))}
+		}
 	}
 	return nil
 }

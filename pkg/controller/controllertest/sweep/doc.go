@@ -28,24 +28,45 @@
 //
 // # Files
 //
-// These files contain the API and the sweep as a whole:
+// The files form six layers. Each file uses only the files that are listed before it.
 //
-//	scenario.go, step.go, program.go   define the input of a test
-//	sweep.go                           executes the baseline runs, then one run for each fault
-//	baseline.go, fault.go              derive the list of faults from the baseline's requests
-//	result.go, report.go, redact.go    format the results and redact Secret data
+// The scenario:
 //
-// These files implement a single run:
+//	step.go, scenario.go, program.go   define the input of a sweep
 //
-//	run.go, instance.go       create the namespace, and start and stop the controller
-//	runsteps.go, upgrade.go   go through the steps, with a fault or with an upgrade
-//	executor.go               executes one step, and checks its Want and Gone
-//	observer.go, request.go   intercept the controller's requests
-//	requestlog.go, trace.go   record these requests
-//	injector.go               injects the fault into these requests
-//	recorder.go               stores every version of the objects
+// Observing:
+//
+//	cluster.go, request.go    access the API server, and confine a run to its namespace
 //	activity.go               waits until the cluster is idle
-//	checker.go                checks the state after each step
+//	recorder.go               stores every version of the objects
+//	trace.go, requestlog.go   store the controller's requests
+//	observer.go               determines what each request changes
+//
+// Injecting:
+//
+//	fault.go         lists the faults
+//	instance.go      runs the controller behind a proxy
+//	injector.go      injects one fault
+//	interceptor.go   passes the controller's requests to the observer and the injector
+//
+// Running:
+//
+//	executor.go   executes one step, and checks its Want and Gone
+//	run.go        creates the namespace, and starts and stops the controller
+//
+// Judging:
+//
+//	redact.go, result.go      hold the result of a run, without Secret data
+//	baseline.go               learns the expected behavior from the runs without faults
+//	checker.go                checks the state after a step
+//	runsteps.go, upgrade.go   check each step of a run with a fault or with an upgrade
+//	runner.go                 turns a run into its result
+//	verdict.go                decides whether a run passed, failed or tested nothing
+//
+// Reporting:
+//
+//	report.go   formats the results
+//	sweep.go    executes all runs, and returns the report
 //
 // The package internal/compare normalizes and compares the objects, and groups the findings. It
 // does no I/O.

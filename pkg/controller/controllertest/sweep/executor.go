@@ -21,7 +21,7 @@ var errBlocked = errors.New("the step cannot be executed")
 // stepExecutor executes the steps of a scenario by applying, patching and deleting objects. No
 // faults are injected into its requests.
 type stepExecutor struct {
-	*environment
+	*observer
 	steps []parsedStep
 }
 
@@ -185,7 +185,7 @@ func (e *stepExecutor) unmetWants(n int) (unmet []compare.Finding, _ error) {
 func findMismatch(pattern *unstructured.Unstructured, objects Objects) *mismatch {
 	m := &mismatch{problem: "the object does not exist"}
 	for _, o := range objects {
-		if !matchesName(pattern, o) {
+		if pattern.GetName() != "" && pattern.GetName() != o.GetName() {
 			continue
 		}
 		if m = firstMismatch("", pattern.Object, o.Object); m == nil {

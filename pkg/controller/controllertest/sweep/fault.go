@@ -46,7 +46,7 @@ const (
 	atUpgrade                 // The controller is upgraded after the step.
 )
 
-// faultEnd specifies when an injected fault ends.
+// faultEnd specifies when an injected fault ends. The values are sorted by duration.
 type faultEnd int
 
 const (
@@ -73,6 +73,21 @@ var writeFaults = []fault{
 func skipFault(step int) fault {
 	name := fmt.Sprintf("step%d-down-for-two-steps", step+1)
 	return fault{name: name, step: step, start: beforeStep, crashes: true, end: nextStep}
+}
+
+// commonRequests holds the requests that the controller sent in every run without faults.
+type commonRequests struct {
+	// writes lists the write requests, except for writes during startup.
+	writes []writeID
+	// reads lists the GET and LIST requests, except for watches and for reads during startup.
+	reads []readID
+	// occasional describes the requests that the controller sent in only some of the runs.
+	occasional []string
+	// listedAtStart holds the resources that the controller lists or watches during startup.
+	listedAtStart sets.Set[string]
+	// watched holds the resources that the controller watches and that the controller or a step
+	// writes.
+	watched sets.Set[string]
 }
 
 // listFaults returns all faults to test for the given steps. Each fault is tested in a separate
@@ -168,13 +183,4 @@ func (f fault) describe() string {
 		parts = append(parts, "the watch of "+f.delayedWatches+" falls behind")
 	}
 	return strings.Join(parts, ", and ")
-}
-
-// complexity ranks faults by how hard their effects are to understand. A lower number means a
-// simpler fault. The report prefers simple faults as examples.
-func (f fault) complexity() int {
-	if f.delayedWatches != "" {
-		return 2*int(f.end) + 1
-	}
-	return 2 * int(f.end)
 }

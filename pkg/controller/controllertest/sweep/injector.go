@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"sync"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 )
 
@@ -11,9 +13,8 @@ import (
 // specific request, the injector waits for that request. Other faults start when inject is called.
 // An injector is safe for concurrent use.
 type injector struct {
-	fault    fault
-	trace    *trace
-	activity *activity
+	*observer
+	fault fault
 
 	mu            sync.Mutex
 	state         injectorState
@@ -96,20 +97,11 @@ func (j *injector) failsRead(i *instance, id readID) bool {
 	return j.fault.start == insteadOfRead && id == j.fault.read && j.inject(i)
 }
 
-// pendingWrite is a write request from the controller that has not been sent to the API server yet.
-type pendingWrite interface {
-	// predict returns the ID that the write would get, without performing the write. It returns the
-	// zero ID if the write would change nothing.
-	predict() (writeID, error)
-	// send sends the write to the API server. It returns the zero ID if the write changed nothing.
-	send() (*http.Response, writeID, error)
-}
-
 // interceptWrite handles a write request from the controller and returns the response. If the fault
 // targets this write, interceptWrite injects the fault. Otherwise, it only forwards the write.
-func (j *injector) interceptWrite(i *instance, t target, w pendingWrite) (*http.Response, error) {
+func (j *injector) interceptWrite(i *instance, w *writeRequest) (*http.Response, error) {
 	f := j.fault
-	if f.write.resource != t.resourceName() || !j.is(waiting) {
+	if f.write.resource != w.target.resourceName() || !j.is(waiting) {
 		response, _, err := w.send()
 		return response, err
 	}
@@ -130,7 +122,8 @@ func (j *injector) interceptWrite(i *instance, t target, w pendingWrite) (*http.
 	}
 	response, id, err := w.send()
 	if err == nil && f.start == afterWrite && id == f.write && j.inject(i) && (f.crashes || f.losesResponse) {
-		return timeoutResponse(), nil
+		// The API server sends this response when it does not know whether a write was stored.
+		return errorResponse(apierrors.NewTimeoutError("request did not complete within the allotted timeout", 0)), nil
 	}
 	return response, err
 }

@@ -23,14 +23,14 @@ type instance struct {
 	done  chan struct{}
 }
 
-// interceptor handles an HTTP request from the controller instance i. It can respond to the request
-// itself, or modify the request and pass it to next.
-type interceptor func(i *instance, r *http.Request, next http.RoundTripper) (*http.Response, error)
+// interceptFunc handles an HTTP request from the controller instance i. It can respond to the
+// request itself, or modify the request and pass it to next.
+type interceptFunc func(i *instance, r *http.Request, next http.RoundTripper) (*http.Response, error)
 
 // startInstance runs the controller in a new goroutine and passes all of its requests through
 // intercept. If the controller returns without being stopped, onExit is called, and the controller
 // is restarted after a second.
-func startInstance(ctx context.Context, server *rest.Config, controller Controller, intercept interceptor,
+func startInstance(ctx context.Context, server *rest.Config, controller Controller, intercept interceptFunc,
 	onExit func(error)) (*instance, error) {
 	i := &instance{done: make(chan struct{})}
 	i.ctx, i.crash = context.WithCancel(ctx)
@@ -87,14 +87,4 @@ func (i *instance) stop() error {
 	case <-time.After(time.Minute):
 		return errors.New("the controller did not return within a minute after its context was canceled")
 	}
-}
-
-// sleep waits for the duration d. If ctx is canceled first, sleep returns the cause of the
-// cancellation.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return context.Cause(ctx)
 }

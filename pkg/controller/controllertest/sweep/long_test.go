@@ -8,14 +8,19 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	appsv1ac "k8s.io/client-go/applyconfigurations/apps/v1"
+	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
+	metav1ac "k8s.io/client-go/applyconfigurations/meta/v1"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
 )
@@ -110,6 +115,16 @@ func TestUpgradesThatGoWrong(t *testing.T) {
 			previous, func(context.Context, *rest.Config) error { return errors.New("unknown flag") }, remaining,
 			"the new version: failed: unknown flag",
 		},
+		"the new version never connects": {
+			previous, sweep.Program{Command: []string{"sleep", "300"}}.Run, remaining, "the new version: did not list or watch anything",
+		},
+		"every reconcile fails, and only a deletion follows": {
+			previous, newToy(func(c *toy) reconcileFunc {
+				err := c.ensureSecret(named("written-at-startup"))
+				return func(*corev1.ConfigMap) error { return errors.Join(err, errors.New("recovered from a panic")) }
+			}),
+			sweep.Step{Delete: spec(""), Gone: spec("")}, "add an edit after the upgrade",
+		},
 		"the new version ignores an edit": {
 			previous, toyOf(func(*toy, *corev1.ConfigMap) error { return nil }), editSpec,
 			`ConfigMap/copy: does not match the want field of step 2: .data.v is "1"`,
@@ -126,5 +141,40 @@ func TestUpgradesThatGoWrong(t *testing.T) {
 
 			expect(t, report, err, "1 of 1 runs have findings", test.want)
 		})
+	}
+}
+
+// The new version changes 17 arguments, three images and a label. Both versions write their
+// Deployment outside the namespace of the run.
+func TestReportOfALargeUpgrade(t *testing.T) {
+	needFullControlPlane(t)
+	operator := func(version int) sweep.Controller {
+		return toyOf(func(c *toy, spec *corev1.ConfigMap) error {
+			klog.FromContext(c.ctx).Info("Reconciling")
+			pod, labels := corev1ac.PodSpec(), map[string]string{"app": "web"}
+			for _, name := range []string{"a", "b", "c"} {
+				pod.WithContainers(corev1ac.Container().WithName(name).WithImage(fmt.Sprint(name, ":", version)))
+			}
+			for i := range 17 {
+				pod.Containers[0].WithArgs(fmt.Sprint("--flag", (i+version)%17))
+			}
+			desired := appsv1ac.Deployment("web", "default").WithLabels(map[string]string{"harmless": fmt.Sprint(version)}).
+				WithSpec(appsv1ac.DeploymentSpec().WithSelector(metav1ac.LabelSelector().WithMatchLabels(labels)).
+					WithTemplate(corev1ac.PodTemplateSpec().WithLabels(labels).WithSpec(pod)))
+			_, applyErr := c.kube.AppsV1().Deployments("default").Apply(c.ctx, desired, metav1.ApplyOptions{FieldManager: "toy"})
+			_, copyErr := c.ensureCopy(spec)
+			return errors.Join(applyErr, copyErr)
+		})
+	}
+	s := sweep.Scenario{
+		Controller: operator(2), Steps: []sweep.Step{{Apply: spec("v: '1'")}, editSpec}, Timeout: shortTimeout,
+		Upgrade: &sweep.Upgrade{Previous: operator(1), AfterStep: 1},
+	}
+
+	report, err := sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("upgrade")})
+
+	got := expect(t, report, err, `from "a:1" to "a:2"`, `from "b:1" to "b:2"`, `from "c:1" to "c:2"`, "args[16]")
+	if lines := strings.Count(got, "\n"); lines > 40 || strings.Contains(got, "Reconciling") || strings.Contains(got, "harmless") {
+		t.Errorf("got %d lines, want at most 40, without the log and the harmless change", lines)
 	}
 }

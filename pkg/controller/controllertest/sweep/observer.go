@@ -1,71 +1,59 @@
 package sweep
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// observer intercepts the API requests of the controller under test. It restricts the requests to
-// the run's namespace, records them, and passes them to the fault injector.
+// observer records what happens during one run: the requests of the controller, and the changes to
+// the objects.
 type observer struct {
-	*environment
-	injector *injector
+	ctx  context.Context
+	fail context.CancelCauseFunc // aborts the run with an error
 
-	// writeMu serializes the controller's writes, so that each write is clearly before or after a
-	// crash.
-	writeMu sync.Mutex
+	scope      scope
+	ignore     compare.IgnoreList
+	normalizer *compare.Normalizer
 
-	// leaseMu guards leases, and is held while a Lease is created. It is separate from writeMu,
-	// because leader election must not wait for other writes.
-	leaseMu sync.Mutex
-	leases  []objectKey // the Leases that the controller created since its last start
+	activity *activity
+	recorder *recorder
+	requests *requestLog
+	trace    *trace
 }
 
-// intercept handles one HTTP request from the controller. It records reads and writes, and can
-// inject a fault into them. Other requests, such as Events and dry runs, are only forwarded.
-func (o *observer) intercept(i *instance, r *http.Request, next http.RoundTripper) (*http.Response, error) {
-	t, isResource := targetOf(r)
-	switch {
-	case t.isUntracked():
-		return o.scope.forward(r, next)
-	case t.isLease():
-		return o.forwardLease(i, r, t, next)
+// noteChange resets the idle timer because the named object changed. It does nothing if all changed
+// fields are in the ignore list. paths lists the changed fields, and is empty if the object was
+// created or deleted.
+func (o *observer) noteChange(object string, paths []string) {
+	if !o.ignore.IgnoresChange(object, paths) {
+		o.activity.noteChange()
 	}
-	defer o.activity.noteRequest(r.Method + r.URL.Path)()
-	if !isResource || r.URL.Query().Has("dryRun") {
-		return next.RoundTrip(r)
-	}
-	o.injector.beforeRequest(i)
-	if r.Method == http.MethodGet {
-		return o.forwardRead(i, r, t, next)
-	}
-	return o.forwardWrite(i, r, t, next)
 }
 
-func (o *observer) forwardRead(i *instance, r *http.Request, t target, next http.RoundTripper) (*http.Response, error) {
-	isWatch := faultproxy.IsWatch(r)
-	if !isWatch && o.injector.failsRead(i, o.recordRead(r, t)) {
-		return internalErrorResponse(), nil
+// onEvent passes a watch event from the recorder to noteChange. before is nil if the object was
+// created, and after is nil if it was deleted.
+func (o *observer) onEvent(before, after *unstructured.Unstructured) {
+	var paths []string
+	if before != nil && after != nil {
+		paths = o.normalizePaths(compare.ChangedPaths(before, after))
 	}
-	response, err := o.scope.forward(r, next)
-	if err != nil {
-		return nil, err
+	o.noteChange(o.normalizer.NameOf(cmp.Or(after, before)), paths)
+}
+
+func (o *observer) normalizePaths(paths []string) (normalized []string) {
+	for _, path := range paths {
+		normalized = append(normalized, o.normalizer.Text(path))
 	}
-	isWebSocket := response.StatusCode == http.StatusSwitchingProtocols
-	if t.name == "" && (response.StatusCode == http.StatusOK || isWebSocket) {
-		o.requests.addListed(t.resourceName(), isWatch)
-	}
-	return response, nil
+	return normalized
 }
 
 // recordRead adds a GET or LIST request to the request log and returns its ID.
@@ -77,68 +65,6 @@ func (o *observer) recordRead(r *http.Request, t target) readID {
 	query := r.URL.Query()
 	selectors := o.normalizer.Text(strings.Trim(query.Get("labelSelector")+","+query.Get("fieldSelector"), ","))
 	return o.requests.addRead("list", strings.TrimSpace(strings.TrimSuffix(description, "/*")+" "+selectors))
-}
-
-// checkWrite returns an error if a write must not reach the API server. This is the case if the
-// controller instance i has crashed, or if the target is outside the run's scope. A write outside
-// the scope also fails the whole run.
-func (o *observer) checkWrite(i *instance, r *http.Request, t target) error {
-	if err := o.scope.checkWrite(t.objectKey); err != nil {
-		o.fail(fmt.Errorf("the controller sends %s %s: %w", r.Method, r.URL.Path, err))
-	}
-	return i.ctx.Err()
-}
-
-// forwardLease forwards a request for a leader election Lease, and remembers the Leases that the
-// controller creates. These requests never get faults and do not reset the idle time.
-func (o *observer) forwardLease(i *instance, r *http.Request, t target, next http.RoundTripper) (*http.Response, error) {
-	if r.Method == http.MethodGet || r.Method == http.MethodPut {
-		return o.scope.forward(r, next)
-	}
-	o.leaseMu.Lock()
-	defer o.leaseMu.Unlock()
-	if err := o.checkWrite(i, r, t); err != nil {
-		return nil, err
-	}
-	response, lease, err := roundTripJSON(r.WithContext(o.ctx), next)
-	if err == nil && response.StatusCode == http.StatusCreated {
-		o.leases = append(o.leases, objectKey{t.resource, t.namespace, lease.GetName()})
-	}
-	return response, err
-}
-
-// cleanUpInstance cleans up after the controller has stopped. It waits for any write that is still
-// in flight. It then deletes the Leases that the controller created, so that the restarted
-// controller does not have to wait for them to expire.
-func (o *observer) cleanUpInstance(ctx context.Context) error {
-	o.writeMu.Lock()
-	defer o.writeMu.Unlock()
-	o.leaseMu.Lock()
-	defer o.leaseMu.Unlock()
-	for _, lease := range o.leases {
-		if err := o.scope.cluster.remove(ctx, lease); err != nil {
-			return err
-		}
-	}
-	o.leases = nil
-	o.requests.clearListed()
-	return nil
-}
-
-func (o *observer) forwardWrite(i *instance, r *http.Request, t target, next http.RoundTripper) (*http.Response, error) {
-	o.writeMu.Lock()
-	defer o.writeMu.Unlock()
-	if err := o.checkWrite(i, r, t); err != nil {
-		return nil, err
-	}
-	before, err := o.prepareWrite(t)
-	if err != nil {
-		o.fail(err)
-		return nil, err
-	}
-	// Use the run's context, so that a crash does not cancel the request. Otherwise, it would be
-	// unknown whether the write was stored.
-	return o.injector.interceptWrite(i, t, &writeRequest{o.environment, r.WithContext(o.ctx), t, next, before})
 }
 
 // prepareWrite makes the recorder watch the resource of an upcoming write. It returns the current
@@ -153,9 +79,9 @@ func (o *observer) prepareWrite(t target) (*unstructured.Unstructured, error) {
 	return o.scope.cluster.get(o.ctx, t.objectKey)
 }
 
-// writeRequest is an intercepted write request from the controller. It implements pendingWrite.
+// writeRequest is an intercepted write request from the controller.
 type writeRequest struct {
-	*environment
+	*observer
 	request *http.Request
 	target  target
 	next    http.RoundTripper
@@ -187,7 +113,7 @@ func (r *writeRequest) send() (*http.Response, writeID, error) {
 	}
 	r.noteChange(w.object, w.paths)
 	r.requests.addWrite(w)
-	r.trace.addWrite(w)
+	r.trace.add(action{text: w.verb + " " + w.object, paths: w.paths, isFrequent: w.subresource == "status"})
 	return response, w.writeID, nil
 }
 

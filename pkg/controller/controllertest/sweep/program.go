@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +17,21 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/kubeconfig"
 )
+
+// runInfo describes a run to its controller. The context of every Controller holds a runInfo.
+type runInfo struct {
+	namespace string
+	log       io.Writer
+	expand    func(text string) string // replaces $NAMESPACE and the port variables
+}
+
+type runKey struct{}
+
+func runOf(ctx context.Context) runInfo { return ctx.Value(runKey{}).(runInfo) }
+
+// Namespace returns the namespace that the sweep created for the current run. ctx must be the
+// context that was passed to the scenario's Controller or Actor, or be derived from it.
+func Namespace(ctx context.Context) string { return runOf(ctx).namespace }
 
 // Program runs a controller as a separate process. The environment of the process contains only
 // PATH, a HOME that is an empty directory, a KUBECONFIG for the test cluster, and Env. This
@@ -51,7 +67,9 @@ func (p Program) Run(ctx context.Context, config *rest.Config) error {
 	}
 	defer os.RemoveAll(dir)
 	home, kubeconfigFile := filepath.Join(dir, "home"), filepath.Join(dir, "kubeconfig")
-	if err := errors.Join(os.Mkdir(home, 0o700), writeKubeconfig(kubeconfigFile, config, Namespace(ctx))); err != nil {
+	config = rest.CopyConfig(config)
+	config.BearerToken = "unused" // Without credentials, kubectl prompts for them.
+	if err := errors.Join(os.Mkdir(home, 0o700), kubeconfig.Write(kubeconfigFile, config, "sweep", Namespace(ctx))); err != nil {
 		return err
 	}
 
@@ -77,10 +95,4 @@ func (p Program) Run(ctx context.Context, config *rest.Config) error {
 	err = cmd.Wait()
 	_ = killGroup() // an error only means that no children were left
 	return err
-}
-
-func writeKubeconfig(file string, config *rest.Config, namespace string) error {
-	config = rest.CopyConfig(config)
-	config.BearerToken = "unused" // Without credentials, kubectl prompts for them.
-	return kubeconfig.Write(file, config, "sweep", namespace)
 }

@@ -212,13 +212,13 @@ func (r *recorder) history() history {
 	return events
 }
 
-// secrets returns every recorded version of the Secrets in the run's namespace, no matter which
-// client wrote them.
-func (r *recorder) secrets() (versions Objects) {
+// versionsOf returns every recorded version of the objects of a resource, no matter which client
+// wrote them. The resource has the form "deployments.apps".
+func (r *recorder) versionsOf(resource string) (versions Objects) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, e := range r.events {
-		if e.id.resource == secrets.GroupResource() {
+		if e.id.resource.String() == resource {
 			versions = append(versions, e.object)
 		}
 	}
@@ -246,22 +246,6 @@ func (h history) splitAt(last int64) (until history, later Objects) {
 		}
 	}
 	return until, later
-}
-
-// replay calls visit for each event, with all objects as they were before and after the event. It
-// stops at the first error and returns that error.
-func (h history) replay(visit func(before, after Objects) error) error {
-	current := map[objectID]*unstructured.Unstructured{}
-	var before Objects
-	for _, e := range h {
-		e.applyTo(current)
-		after := slices.Collect(maps.Values(current))
-		if err := visit(before, after); err != nil {
-			return err
-		}
-		before = after
-	}
-	return nil
 }
 
 // latest returns the objects that exist after the last event.

@@ -56,8 +56,9 @@ func TestMissedEditsAndWhatIsNotCompared(t *testing.T) {
 		"Secret/copy .metadata.annotations.bytes: differs from the expected value")
 	const end = `Not compared (-v lists everything):
   fields that vary between the baseline runs: Secret/copy .metadata.annotations.hash
-  ignore entries that matched: ".metadata.annotations.attempt" (1 field)
-  ignore entries that never matched: "Secret/typo"
+  ignore entries, and how many fields they matched: ".metadata.annotations.attempt" (1), "Secret/typo" (0)
+
+1 of 1 runs have findings. Passed: 0, known failures: 0, not tested: 0.
 `
 	if !strings.HasSuffix(got, end) {
 		t.Errorf("want the report to end with\n%s", end)
@@ -82,8 +83,7 @@ func TestTwoBugsThatShareAField(t *testing.T) {
 
 	expect(t, report, err, "4 of 4 runs have findings", "Cause 2 of 2",
 		"Secret/after-first: exists", "In the run step1-lost-after-create-Secret-first:",
-		"Secret/after-second: exists", "In the run step1-lost-after-create-Secret-second:",
-		"also these findings from an earlier cause: ConfigMap/spec .metadata.annotations.degraded")
+		"Secret/after-second: exists", "In the run step1-lost-after-create-Secret-second:")
 }
 
 // The controller picks one of two names. The two baseline runs happen to agree, and the next two
@@ -194,8 +194,10 @@ func TestStepDeletesAChildWithAGeneratedName(t *testing.T) {
 
 	report, err := sweepRuns(t, s, "^step2-crash-after-create-Secret-web$")
 
-	expect(t, report, err, "0 of 1 runs have findings", "step 2: delete Secret/web-*\n    create Secret/web-*",
-		"Everything was compared except current times")
+	got := expect(t, report, err, "0 of 1 runs have findings", "step 2: delete Secret/web-*\n    create Secret/web-*")
+	if strings.Contains(got, "Not compared") {
+		t.Error("want everything to be compared")
+	}
 }
 
 // One step edits two objects. A controller whose watch is late may see the first edit alone, and
@@ -213,7 +215,7 @@ func TestCountsCanBeIgnoredAlone(t *testing.T) {
 
 	report, err := sweepRuns(t, s, "lost-after")
 
-	if got := expect(t, report, err, "annotations.replaced: got", `"Secret/copy (*)" (2 fields)`); strings.Contains(got, "(creations):") {
+	if got := expect(t, report, err, "annotations.replaced: got", `"Secret/copy (*)" (2)`); strings.Contains(got, "(creations):") {
 		t.Error("got a finding about the creations, want it ignored")
 	}
 }
@@ -232,5 +234,8 @@ func TestPortsAreTheSameWithinARun(t *testing.T) {
 
 	report, err := sweepRuns(t, s, "restart")
 
-	expect(t, report, err, "0 of 1 runs have findings", "Everything was compared except current times")
+	got := expect(t, report, err, "0 of 1 runs have findings")
+	if strings.Contains(got, "Not compared") {
+		t.Error("want everything to be compared")
+	}
 }

@@ -82,12 +82,6 @@ func (s scope) forward(r *http.Request, next http.RoundTripper) (*http.Response,
 	return next.RoundTrip(r)
 }
 
-// timeoutResponse returns a 504 Timeout response. The API server sends this response when it does
-// not know whether a write was stored.
-func timeoutResponse() *http.Response {
-	return errorResponse(apierrors.NewTimeoutError("request did not complete within the allotted timeout", 0))
-}
-
 // internalErrorResponse returns a response with status 500. The response has no Retry-After header,
 // so client-go does not retry automatically.
 func internalErrorResponse() *http.Response {

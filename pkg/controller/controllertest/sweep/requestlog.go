@@ -57,19 +57,19 @@ type readID struct {
 
 func (id readID) String() string { return id.verb + " " + id.description }
 
-// requestLog records the reads and writes that the controller sends during one run. It is safe for
-// concurrent use.
-type requestLog struct {
-	mu      sync.Mutex
-	step    int // index of the current step
+// requests holds the reads and writes that the controller has sent during one run.
+type requests struct {
 	writes  []write
 	reads   []readID         // each distinct read, in order
 	listed  sets.Set[string] // resources that the controller listed or watched since its last start
 	watched sets.Set[string] // resources that the controller watched at any time
 }
 
-func newRequestLog() *requestLog {
-	return &requestLog{step: startup, listed: sets.New[string](), watched: sets.New[string]()}
+// requestLog records requests. It is safe for concurrent use.
+type requestLog struct {
+	mu   sync.Mutex
+	step int // index of the current step
+	sent requests
 }
 
 func (l *requestLog) startStep(step int) {
@@ -84,7 +84,7 @@ func (l *requestLog) nextID(id writeID) writeID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id.step, id.nth = l.step, 1
-	for _, earlier := range l.writes {
+	for _, earlier := range l.sent.writes {
 		if earlier.writeID == id {
 			id.nth++
 		}
@@ -96,7 +96,7 @@ func (l *requestLog) nextID(id writeID) writeID {
 func (l *requestLog) addWrite(w write) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.writes = append(l.writes, w)
+	l.sent.writes = append(l.sent.writes, w)
 }
 
 // addRead records a read in the current step, and returns its ID.
@@ -104,8 +104,8 @@ func (l *requestLog) addRead(verb, description string) readID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := readID{l.step, verb, description}
-	if !slices.Contains(l.reads, id) {
-		l.reads = append(l.reads, id)
+	if !slices.Contains(l.sent.reads, id) {
+		l.sent.reads = append(l.sent.reads, id)
 	}
 	return id
 }
@@ -114,9 +114,9 @@ func (l *requestLog) addRead(verb, description string) readID {
 func (l *requestLog) addListed(resource string, isWatch bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.listed.Insert(resource)
+	l.sent.listed.Insert(resource)
 	if isWatch {
-		l.watched.Insert(resource)
+		l.sent.watched.Insert(resource)
 	}
 }
 
@@ -125,20 +125,13 @@ func (l *requestLog) addListed(resource string, isWatch bool) {
 func (l *requestLog) clearListed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.listed.Clear()
-}
-
-// requests is a snapshot of the contents of a requestLog.
-type requests struct {
-	writes          []write
-	reads           []readID
-	listed, watched sets.Set[string]
+	l.sent.listed.Clear()
 }
 
 func (l *requestLog) snapshot() requests {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return requests{slices.Clone(l.writes), slices.Clone(l.reads), l.listed.Clone(), l.watched.Clone()}
+	return requests{slices.Clone(l.sent.writes), slices.Clone(l.sent.reads), l.sent.listed.Clone(), l.sent.watched.Clone()}
 }
 
 // objectsWithStatusWrites returns a map that is true for the name of each object whose status the
@@ -175,6 +168,11 @@ func (r requests) counts(h history) map[compare.Field]int {
 		}
 	}
 	return counts
+}
+
+// hasWriteSince reports whether the controller wrote anything in the given step or in a later step.
+func (r requests) hasWriteSince(step int) bool {
+	return slices.ContainsFunc(r.writes, func(w write) bool { return w.step >= step })
 }
 
 // describeLastWrite describes the controller's most recent write, as a clause that can be appended

@@ -15,6 +15,8 @@ import (
 type result struct {
 	fault       fault
 	wasInjected bool
+	// delayedNothing is true if the fault delayed the watch of a resource that did not change.
+	delayedNothing bool
 
 	// outcomes maps the index of each checked step to its outcome.
 	outcomes map[int]compare.Outcome
@@ -30,20 +32,17 @@ type result struct {
 	causedBySkip []compare.Field
 
 	requests      requests
-	listedAtStart sets.Set[string] // resources that the controller listed before the first step
+	listedAtStart sets.Set[string] // resources that the controller listed during its latest start
 	written       sets.Set[string] // resources that a step or the controller wrote
 
 	// changes lists the changes that an upgrade made and that are not findings.
 	changes []compare.Finding
-	// stepsWithoutWant lists the numbers of the steps after an upgrade that set neither Want nor
-	// Gone. Nothing checks the results of these steps.
-	stepsWithoutWant []string
 
 	// secrets holds the Secret data that the report must redact. The trace and the log are already
 	// redacted.
 	secrets []string
 	trace   []string
-	log     string
+	log     string // empty unless the report is verbose or the controller has died
 }
 
 // isNondeterministic reports whether the run differed from the baseline even though its fault was
@@ -67,39 +66,41 @@ func (r *result) statesAfterSkip() map[int]compare.State {
 	return states
 }
 
-// describeTrace formats the steps, writes and faults of the run for the report. If withLog is true,
-// it appends the last lines of the controller's log.
-func (r *result) describeTrace(withLog bool) string {
+// describe returns one line for each finding, with the run's Secret data redacted.
+func (r *result) describe(findings []compare.Finding) (lines []string) {
+	redact := newRedactor(r.secrets)
+	for _, f := range findings {
+		lines = append(lines, f.Describe(redact))
+	}
+	return lines
+}
+
+// describeTrace formats the steps, writes and faults of the run for the report. It appends the last
+// lines of r.log.
+func (r *result) describeTrace() string {
 	const linesOfLog = 40
-	var lines []string
+	var text string
 	if len(r.trace) > 0 {
-		lines = append(lines, "In the run "+cmp.Or(r.fault.name, "without faults")+":")
-		lines = append(lines, indent(r.trace)...)
+		text = "In the run " + cmp.Or(r.fault.name, "without faults") + ":" + indent(r.trace)
 	}
-	if log := strings.TrimSpace(r.log); withLog && log != "" {
-		all := strings.Split(log, "\n")
-		lines = append(lines, "The end of the controller's log:")
-		lines = append(lines, indent(all[max(0, len(all)-linesOfLog):])...)
+	if lines := strings.Split(r.log, "\n"); r.log != "" {
+		text += "\nThe end of the controller's log:" + indent(lines[max(0, len(lines)-linesOfLog):])
 	}
-	return strings.Join(lines, "\n")
+	return strings.TrimSpace(text)
 }
 
-func indent(lines []string) (indented []string) {
-	for _, line := range lines {
-		indented = append(indented, "  "+line)
-	}
-	return indented
-}
+// indent returns the given lines as a block that can be appended to a heading.
+func indent(lines []string) string { return "\n  " + strings.Join(lines, "\n  ") }
 
-// errorWithTrace returns an error that contains the text of err, followed by the trace of the run
-// and the controller's log. Secret data is redacted.
+// errorWithTrace returns an error that contains the text of err, followed by the trace of the run.
+// Secret data is redacted.
 func (r *result) errorWithTrace(err error) error {
-	return errors.New(strings.TrimSpace(newRedactor(r.secrets)(err.Error()) + "\n" + r.describeTrace(true)))
+	return errors.New(strings.TrimSpace(newRedactor(r.secrets)(err.Error()) + "\n" + r.describeTrace()))
 }
 
 // findingsError returns an error for a run that was expected to pass but failed. The error contains
-// the given problem, the last finding, the trace and the controller's log.
+// the given problem, the last finding and the trace.
 func (r *result) findingsError(problem string) error {
-	last := r.findings[len(r.findings)-1].Describe(newRedactor(r.secrets))
-	return errors.New(problem + ": " + last + "\n" + r.describeTrace(true))
+	last := r.describe(r.findings)[len(r.findings)-1]
+	return errors.New(problem + ": " + last + "\n" + r.describeTrace())
 }

@@ -10,11 +10,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/rand"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/textlogger"
 
@@ -22,126 +23,46 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// environment holds the state that the components of one test run share. This includes the run's
-// namespace and the records of all requests and object changes.
-type environment struct {
-	ctx  context.Context
-	fail context.CancelCauseFunc // aborts the run with an error
-
-	scope      scope
-	ignore     compare.IgnoreList
-	normalizer *compare.Normalizer
-
-	activity *activity
-	recorder *recorder
-	requests *requestLog
-	trace    *trace
-}
-
-// noteChange resets the idle timer because the named object changed. It does nothing if all changed
-// fields are in the ignore list. paths lists the changed fields, and is empty if the object was
-// created or deleted.
-func (e *environment) noteChange(object string, paths []string) {
-	if !e.ignore.IgnoresChange(object, paths) {
-		e.activity.noteChange()
-	}
-}
-
-// onEvent passes a watch event from the recorder to noteChange. before is nil if the object was
-// created, and after is nil if it was deleted.
-func (e *environment) onEvent(before, after *unstructured.Unstructured) {
-	var paths []string
-	if before != nil && after != nil {
-		paths = e.normalizePaths(compare.ChangedPaths(before, after))
-	}
-	e.noteChange(e.normalizer.NameOf(cmp.Or(after, before)), paths)
-}
-
-func (e *environment) normalizePaths(paths []string) (normalized []string) {
-	for _, path := range paths {
-		normalized = append(normalized, e.normalizer.Text(path))
-	}
-	return normalized
-}
-
 // run is a single execution of a scenario, with at most one fault. It owns a namespace and the
 // running controller. The code that goes through the steps is in runsteps.go and upgrade.go.
 type run struct {
-	*environment
+	*observer
 	scenario Scenario
-	baseline *baseline // nil in the baseline runs and in the upgrade run
+	// listedAtStart holds the resources that the controller lists while it starts. It is nil in the
+	// baseline runs and in the upgrade run.
+	listedAtStart sets.Set[string]
 
-	executor   *stepExecutor
-	observer   *observer
-	injector   *injector
-	controller *instance
-	log        *logBuffer
+	executor    *stepExecutor
+	interceptor *interceptor
+	injector    *injector
+	controller  *instance
+	log         logBuffer
+	hasDied     atomic.Bool // true if the controller has exited by itself, or has failed to start
 
 	mu    sync.Mutex
 	ports map[string]string // maps a variable, such as $PORT1, to its port number
 }
 
-type runKey struct{}
-
-func runOf(ctx context.Context) *run { return ctx.Value(runKey{}).(*run) }
-
-// runner executes the runs of a scenario on one control plane.
-type runner struct {
-	scenario Scenario
-	ignore   compare.IgnoreList
-	cluster  *cluster
-	secrets  Objects // the Secrets that existed before the first run
-}
-
-// execute sets up a run with the fault f, calls body, and then deletes the objects that the run
-// created. b is the baseline to compare with, and can be nil. body must record the controller's
-// bugs as findings in the result, and return an error only if the run could not be completed.
-func (s *runner) execute(ctx context.Context, f fault, b *baseline, body func(*run, *result) error) (*result, error) {
-	r, res := s.newRun(ctx, f, b), &result{fault: f}
-	err := r.prepareAndRun(func() error { return body(r, res) })
-	if r.ctx.Err() != nil && len(res.findings) == 0 {
-		err = context.Cause(r.ctx)
+func newRun(ctx context.Context, scenario Scenario, ignore compare.IgnoreList, cluster *cluster, f fault) *run {
+	namespace, r := "sweep-"+rand.String(7), &run{scenario: scenario, ports: map[string]string{}}
+	r.observer = &observer{
+		// The upgrade run has a control plane of its own, so it cannot disturb other runs.
+		scope:      scope{cluster, namespace, scenario.ClusterWide || f.start == atUpgrade},
+		ignore:     ignore,
+		normalizer: compare.NewNormalizer(namespace, time.Now(), fmt.Sprint(scenario.Steps)),
+		activity:   &activity{timeout: scenario.Timeout},
+		requests:   &requestLog{step: startup, sent: requests{listed: sets.New[string](), watched: sets.New[string]()}},
+		trace:      &trace{log: &r.log},
 	}
-	r.fail(nil)
-	err = cmp.Or(err, r.cleanUp(context.WithoutCancel(ctx)))
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-
-	res.wasInjected, res.requests, res.written = r.injector.is(injected), r.requests.snapshot(), r.recorder.resources()
-	res.secrets = secretTexts(slices.Concat(s.secrets, r.recorder.secrets()), r.normalizer)
-	if b != nil {
-		res.secrets = append(res.secrets, b.secrets...)
-	}
-	redact := newRedactor(res.secrets)
-	res.trace = r.trace.lines(func(detail string) string { return r.normalizer.Text(redact(detail)) })
-	res.log = redact(r.log.String())
-	if err != nil {
-		return nil, res.errorWithTrace(err)
-	}
-	return res, nil
-}
-
-func (s *runner) newRun(ctx context.Context, f fault, b *baseline) *run {
-	namespace, log := "sweep-"+rand.String(7), &logBuffer{}
-	e := &environment{
-		scope:      scope{s.cluster, namespace, s.scenario.ClusterWide},
-		ignore:     s.ignore,
-		normalizer: compare.NewNormalizer(namespace, time.Now(), fmt.Sprint(s.scenario.Steps)),
-		activity:   &activity{timeout: s.scenario.Timeout},
-		requests:   newRequestLog(),
-		trace:      &trace{log: log},
-	}
-	r := &run{environment: e, scenario: s.scenario, baseline: b, log: log, ports: map[string]string{}}
-	logger := textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(log)))
-	e.ctx, e.fail = context.WithCancelCause(klog.NewContext(context.WithValue(ctx, runKey{}, r), logger))
-	e.recorder = &recorder{
-		ctx: e.ctx, scope: e.scope, normalizer: e.normalizer, onChange: e.onEvent, fail: e.fail,
+	ctx = klog.NewContext(ctx, textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(&r.log))))
+	r.ctx, r.fail = context.WithCancelCause(context.WithValue(ctx, runKey{}, runInfo{namespace, &r.log, r.expand}))
+	r.recorder = &recorder{
+		ctx: r.ctx, scope: r.scope, normalizer: r.normalizer, onChange: r.onEvent, fail: r.fail,
 		watched: map[schema.GroupResource]bool{}, included: map[objectID]bool{},
 	}
-	r.injector = &injector{fault: f, trace: e.trace, activity: e.activity}
-	r.observer = &observer{environment: e, injector: r.injector}
-	r.executor = &stepExecutor{environment: e}
+	r.injector = &injector{observer: r.observer, fault: f}
+	r.interceptor = &interceptor{observer: r.observer, injector: r.injector}
+	r.executor = &stepExecutor{observer: r.observer}
 	return r
 }
 
@@ -219,23 +140,22 @@ type controllerError string
 func (e controllerError) Error() string { return "the controller " + string(e) }
 
 // startController starts the given controller and waits until it has listed or watched its
-// resources.
+// resources. It returns a controllerError if the controller lists nothing.
 func (r *run) startController(controller Controller) (err error) {
 	r.activity.noteChange()
-	r.controller, err = startInstance(r.ctx, r.scope.cluster.config, controller, r.observer.intercept, r.onExit)
+	r.controller, err = startInstance(r.ctx, r.scope.cluster.config, controller, r.interceptor.intercept, r.onExit)
 	if err != nil {
 		return err
 	}
-	_, err = r.activity.waitFor(r.ctx, func() (bool, error) {
+	hasStarted, err := r.activity.waitFor(r.ctx, func() (bool, error) {
 		listed := r.requests.snapshot().listed
-		if r.baseline == nil {
+		if r.listedAtStart == nil {
 			return listed.Len() > 0 && r.activity.isIdleFor(r.scenario.Settle), nil
 		}
-		return listed.IsSuperset(r.baseline.listedAtStart) && r.activity.isIdleFor(briefIdle), nil
+		return listed.IsSuperset(r.listedAtStart) && r.activity.isIdleFor(briefIdle), nil
 	})
-	// If a fault was already injected, a failed start is not an error. The state check reports it
-	// as a finding.
-	if err == nil && r.requests.snapshot().listed.Len() == 0 && !r.injector.is(injected) {
+	if err == nil && !hasStarted && r.requests.snapshot().listed.Len() == 0 {
+		r.hasDied.Store(true)
 		return controllerError("did not list or watch anything: " +
 			"make sure that it uses the provided kubeconfig or rest.Config, or increase timeout if it starts slowly")
 	}
@@ -245,12 +165,13 @@ func (r *run) startController(controller Controller) (err error) {
 // onExit handles a controller that exited without being stopped. In a run with a fault, onExit
 // records the exit and prepares for the restart. In any other run, it fails the run.
 func (r *run) onExit(err error) {
-	if r.baseline == nil {
+	r.hasDied.Store(true)
+	if r.listedAtStart == nil {
 		r.fail(controllerError(describeExit(err)))
 		return
 	}
 	r.trace.add(action{text: "the controller exits, and is restarted", detail: "it " + describeExit(err)})
-	if err := r.observer.cleanUpInstance(r.ctx); err != nil {
+	if err := r.interceptor.cleanUpInstance(r.ctx); err != nil {
 		r.fail(err)
 	}
 	r.activity.noteChange()
@@ -272,5 +193,5 @@ func (r *run) stopController() error {
 	if err := r.controller.stop(); err != nil {
 		return err
 	}
-	return r.observer.cleanUpInstance(context.WithoutCancel(r.ctx))
+	return r.interceptor.cleanUpInstance(context.WithoutCancel(r.ctx))
 }

@@ -1,25 +1,23 @@
 package sweep
 
 import (
+	"context"
 	"errors"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
-// reactionTime is how long the cluster must be idle during a fault before the sweep assumes that
-// the controller has reacted. If a controller needs longer, the run tests less, but does not fail.
-const reactionTime = time.Second
-
 // runBaseline starts the controller and runs all steps of the scenario without a fault.
-func runBaseline(r *run, res *result) error {
-	if err := r.startController(r.scenario.Controller); err != nil {
+func runBaseline(c *checker) error {
+	if err := c.startController(c.scenario.Controller); err != nil {
 		return err
 	}
-	res.listedAtStart = r.requests.snapshot().listed
-	return runSteps(newChecker(r, res), 0, len(r.scenario.Steps))
+	c.result.listedAtStart = c.requests.snapshot().listed
+	return runSteps(c, 0, len(c.scenario.Steps))
 }
 
 // runSteps executes the steps with the indexes first to end-1, and checks the cluster state after
@@ -37,137 +35,115 @@ func runSteps(c *checker, first, end int) error {
 	return nil
 }
 
-// faultRun runs all steps of a scenario and injects a fault during one of the steps.
-type faultRun struct {
-	*checker
-	fault fault
-	// afterSkip holds the states from another run, in which the controller skipped the step of this
-	// fault entirely. It is nil if there is no such run, or if this run is the one that skips the
-	// step.
-	afterSkip map[int]compare.State
-}
-
-// runWithFault returns a function for runner.execute that runs all steps and injects the run's
-// fault. afterSkip can be nil, and is described at faultRun.afterSkip.
-func runWithFault(afterSkip map[int]compare.State) func(*run, *result) error {
-	return func(r *run, res *result) error {
-		withFault := &faultRun{newChecker(r, res), res.fault, afterSkip}
-		err := withFault.runAllSteps()
-		// The same step succeeded in the baseline runs, so this is a finding.
-		if errors.Is(err, errBlocked) {
-			blocked := compare.Finding{Kind: compare.StepBlocked, Field: compare.Field{Object: "the scenario"}, Message: err.Error()}
-			res.findings = append(res.findings, blocked)
-			return nil
-		}
+// runWithFault runs all steps of the scenario, and injects the run's fault during one of the steps.
+// afterSkip holds the states from another run, in which the controller skipped that step entirely.
+// It is nil if there is no such run, or if this run is the one that skips the step.
+func runWithFault(c *checker, afterSkip map[int]compare.State) error {
+	f := c.result.fault
+	c.listedAtStart = c.baseline.listedAtStart
+	if err := c.startController(c.scenario.Controller); err != nil {
 		return err
 	}
-}
-
-func (r *faultRun) runAllSteps() error {
-	if err := r.startController(r.scenario.Controller); err != nil {
+	if err := runSteps(c, 0, f.step); err != nil || len(c.result.findings) > 0 {
 		return err
 	}
-	if err := runSteps(r.checker, 0, r.fault.step); err != nil || len(r.result.findings) > 0 {
+	c.result.lastStep = f.step
+	versionsBefore := len(c.recorder.versionsOf(f.delayedWatches))
+	if err := executeStepUntilFault(c, f); err != nil {
 		return err
 	}
-	r.result.lastStep = r.fault.step
-	if err := r.executeStepUntilFault(); err != nil {
-		return err
-	}
-	last := r.fault.step
-	if r.injector.is(injected) {
-		var err error
-		if last, err = r.endFault(); err != nil {
+	if c.injector.is(injected) {
+		if err := endFault(c, f, afterSkip); err != nil {
 			return err
 		}
+		c.result.listedAtStart = c.requests.snapshot().listed
+		isOneResource := f.delayedWatches != "" && f.delayedWatches != allResources
+		c.result.delayedNothing = isOneResource && len(c.recorder.versionsOf(f.delayedWatches)) == versionsBefore
 	}
 	// Wait longer than after other steps, because a retry can still break the state.
-	if err := r.checkStep(last, r.scenario.Settle); err != nil {
+	if err := c.checkStep(c.result.lastStep, c.scenario.Settle); err != nil {
 		return err
 	}
-	return runSteps(r.checker, last+1, len(r.scenario.Steps))
+	return runSteps(c, c.result.lastStep+1, len(c.scenario.Steps))
 }
 
 // executeStepUntilFault executes the step in which the fault starts, and returns as soon as the
-// fault is injected. If the fault targets a request that the controller does not send, the method
+// fault is injected. If the fault targets a request that the controller does not send, the function
 // returns when the step is complete, without injecting the fault.
-func (r *faultRun) executeStepUntilFault() error {
-	f := r.fault
+func executeStepUntilFault(c *checker, f fault) error {
 	if f.start == beforeStep {
-		r.injector.inject(r.controller)
-		if err := r.stopIfCrashed(); err != nil {
+		c.injector.inject(c.controller)
+		if err := stopIfCrashed(c, f); err != nil {
 			return err
 		}
-		return r.executor.executeStep(f.step)
+		return c.executor.executeStep(f.step)
 	}
 
-	if err := r.executor.executeStep(f.step); err != nil {
+	if err := c.executor.executeStep(f.step); err != nil {
 		return err
 	}
-	idle := r.scenario.Settle
-	if f.start == afterStep {
-		idle = briefIdle
-	}
-	isComplete, err := r.activity.waitFor(r.ctx, func() (bool, error) {
-		return r.injector.is(injected) || r.activity.isIdleFor(idle) && r.compareWithBaseline(f.step, r.currentState()).equalsBaseline, nil
+	// Wait for the whole idle period even if the state equals the baseline. Fields that vary
+	// between runs can still be changing, and a restart must not be blamed for that.
+	isComplete, err := c.activity.waitFor(c.ctx, func() (bool, error) {
+		return c.injector.is(injected) ||
+			c.activity.isIdleFor(c.scenario.Settle) && c.compareWithBaseline(f.step, c.currentState()).equalsBaseline, nil
 	})
 	if err != nil {
 		return err
 	}
 	if f.start == afterStep && isComplete {
-		r.beforeRestart = r.currentState()
-		r.injector.inject(r.controller)
+		c.beforeRestart = c.currentState()
+		c.injector.inject(c.controller)
 	}
-	r.injector.cancel()
-	return r.stopIfCrashed()
+	c.injector.cancel()
+	return stopIfCrashed(c, f)
 }
 
-func (r *faultRun) stopIfCrashed() error {
-	if r.fault.crashes && r.injector.is(injected) {
-		return r.stopController()
+func stopIfCrashed(c *checker, f fault) error {
+	if f.crashes && c.injector.is(injected) {
+		return c.stopController()
 	}
 	return nil
 }
 
 // endFault waits until the injected fault is due to end, and then resumes the delayed watches and
 // restarts a crashed controller. If the fault lasts through the next step, endFault executes that
-// step first. It returns the index of the last step that was executed.
-func (r *faultRun) endFault() (lastStep int, _ error) {
-	f, lastStep := r.fault, r.fault.step
+// step first.
+func endFault(c *checker, f fault, afterSkip map[int]compare.State) error {
 	if f.end != atOnce {
-		r.waitDuringFault()
+		waitDuringFault(c, f)
 	}
-	if next := f.step + 1; f.end == nextStep && next < len(r.executor.steps) {
-		switch err := r.executor.tryStep(next); {
+	if next := f.step + 1; f.end == nextStep && next < len(c.executor.steps) {
+		switch err := c.executor.tryStep(next); {
 		case err == nil:
-			orphans := r.executor.steps[next].propagation == metav1.DeletePropagationOrphan
-			lastStep, r.skipped = next, &compare.SkippedStep{Step: f.step, NextStepOrphans: orphans, States: r.afterSkip}
-			r.waitDuringFault()
+			orphans := c.executor.steps[next].propagation == metav1.DeletePropagationOrphan
+			c.result.lastStep, c.skipped = next, &compare.SkippedStep{Step: f.step, NextStepOrphans: orphans, States: afterSkip}
+			waitDuringFault(c, f)
 		case !errors.Is(err, errBlocked):
 			// If the step is blocked, it is executed after the fault ends instead.
-			return 0, err
+			return err
 		}
 	}
 
-	r.injector.catchUp("")
+	c.injector.catchUp("")
 	if f.crashes {
-		r.trace.addFault("the controller starts again")
-		return lastStep, r.startController(r.scenario.Controller)
+		c.trace.addFault("the controller starts again")
+		return c.startController(c.scenario.Controller)
 	}
-	return lastStep, nil
+	return nil
 }
 
-// waitDuringFault gives the cluster and the controller time to react while the fault is active. It
-// waits until the cluster is idle, but for no longer than twice Scenario.Settle, because the fault
-// can keep the controller busy indefinitely.
-func (r *faultRun) waitDuringFault() {
-	idle := reactionTime
-	if r.fault.crashes {
+// waitDuringFault gives the cluster and the controller time to react while the fault is active. The
+// idle period exceeds Scenario.Settle, so that a requeue within that time always meets the stale
+// cache. The wait ends after three such periods, because the fault can keep the controller busy.
+func waitDuringFault(c *checker, f fault) {
+	idle := c.scenario.Settle + time.Second
+	timeout := 3 * idle
+	if f.crashes {
 		idle = briefIdle
 	}
-	for end := time.Now().Add(2 * r.scenario.Settle); !r.activity.isIdleFor(idle) && time.Now().Before(end); {
-		if sleep(r.ctx, pollInterval) != nil {
-			return
-		}
-	}
+	// A timeout is expected, and the caller's next request notices a canceled context.
+	_ = wait.PollUntilContextTimeout(c.ctx, pollInterval, timeout, true, func(context.Context) (bool, error) {
+		return c.activity.isIdleFor(idle), nil
+	})
 }

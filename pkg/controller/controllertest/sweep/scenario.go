@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"path"
+	"regexp"
 	"runtime"
+	"slices"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
@@ -53,6 +55,11 @@ type Scenario struct {
 	// An entry for a field also covers all nested fields. A * matches any text without a space.
 	Ignore []string
 
+	// KnownFailures lists runs whose findings do not fail the sweep. It is an error if an entry
+	// matches no run of the scenario. It is not an error if the matching runs pass, because a race
+	// does not show in every sweep.
+	KnownFailures []KnownFailure
+
 	// Invariant, if set, checks a condition that must hold at all times. It is called for every
 	// change to an object that a step or the controller writes, no matter which client made the
 	// change. The calls follow the order in which the API server stored the changes. A returned
@@ -66,8 +73,8 @@ type Scenario struct {
 	// simulates a component that the control plane lacks, such as a gateway or an external service.
 	Actor Controller
 
-	// Settle is how long the cluster must be idle before a step is considered complete. The default
-	// is 2 seconds.
+	// Settle is how long the cluster must be idle before a step is considered complete. A delayed
+	// watch stays delayed for one more second of idle time. The default is 2 seconds.
 	Settle time.Duration
 	// Timeout is how long the cluster must be idle before a wrong state is considered final. It
 	// must be longer than the controller's delay before a retry. If the controller is still busy
@@ -82,6 +89,19 @@ type Scenario struct {
 	Parallel int
 }
 
+// KnownFailure accepts the findings of some runs. Both fields are required.
+type KnownFailure struct {
+	// Run is the name of a run. A * matches any text, as in "step1-*-create-Secret-shop".
+	Run string `json:"run"`
+	// Reason says why the runs fail, for example with a link to a bug report.
+	Reason string `json:"reason"`
+}
+
+func (k KnownFailure) matches(run string) bool {
+	isMatch, _ := path.Match(k.Run, run) // a malformed pattern matches no run
+	return isMatch && run != ""          // a baseline run has no name, and must always pass
+}
+
 // Upgrade configures a test that upgrades the controller in the middle of a scenario. The first
 // steps run against the previous version of the controller. The sweep then stops that version,
 // updates the CRDs, and runs the remaining steps against Scenario.Controller. To test a rollback,
@@ -92,9 +112,11 @@ type Scenario struct {
 //   - The upgrade rolls out a workload, deletes an object, or changes a value in a Secret.
 //   - The API server rejects the new CRDs.
 //   - A step no longer works.
+//   - The new version does not start, or writes nothing in the remaining steps. One of these steps
+//     must therefore be an edit that the controller reacts to.
 //
 // The test is a single run named "upgrade", in which no faults are injected. It starts its own full
-// control plane, even if Scenario.ControlPlane is set.
+// control plane, even if Scenario.ControlPlane is set, and the controller can write anywhere.
 type Upgrade struct {
 	// Previous runs the previous version of the controller. It is required.
 	Previous Controller
@@ -118,61 +140,6 @@ type Upgrade struct {
 // test binary. To avoid that, use a [Program].
 type Controller func(ctx context.Context, config *rest.Config) error
 
-// Namespace returns the namespace that the sweep created for the current run. ctx must be the
-// context that was passed to the scenario's Controller or Actor, or be derived from it.
-func Namespace(ctx context.Context) string { return runOf(ctx).scope.namespace }
-
-// Step is one change that a scenario makes to the cluster, as a person would with kubectl. Exactly
-// one of Apply, Patch and Delete must be set.
-//
-// Each string contains YAML, with "---" between objects. $NAMESPACE is replaced with the namespace
-// of the run, which is also the default namespace of the objects. $PORT1, $PORT2 and so on are
-// replaced with free ports, as described for [Program].
-type Step struct {
-	// Apply holds objects to write with server-side apply. If one of the objects is being deleted,
-	// the step first waits for the deletion to finish.
-	Apply string
-	// Patch holds JSON merge patches, each with an apiVersion, a kind and a name. A patch that
-	// contains a status is also sent to the status subresource.
-	Patch string
-	// Delete holds the objects to delete. If an object has a name, its other fields are ignored. An
-	// object without a name is a pattern, as described for Want, and all matching objects are
-	// deleted. The step fails if a named object does not exist, or if nothing matches a pattern.
-	Delete string
-	// Propagation is the propagation policy for Delete. The default is Background.
-	Propagation metav1.DeletionPropagation
-
-	// Want holds patterns that objects must match after the step. A pattern is a partial object
-	// that contains only the fields to check. If the pattern has no name, any object of its kind
-	// can match. Each list item in the pattern must match some item of the actual list. A null
-	// requires the field to be absent.
-	//
-	// Set Want in every step. Otherwise, a controller that never works passes the test, because its
-	// runs are only compared with each other.
-	Want string
-	// Gone holds objects that must not exist after the step. They are matched in the same way as
-	// the objects in Delete.
-	Gone string
-
-	// NoFaults prevents faults from starting in this step. A fault that started in the previous
-	// step can still last through this step.
-	NoFaults bool
-}
-
-// Objects is a list of Kubernetes objects. In the arguments of Scenario.Invariant, it is a snapshot
-// of the objects that the steps or the controller wrote. The objects must not be modified.
-type Objects []*unstructured.Unstructured
-
-// Get returns the object with the given kind and name, or nil if there is none.
-func (objects Objects) Get(kind, name string) *unstructured.Unstructured {
-	for _, o := range objects {
-		if o.GetKind() == kind && o.GetName() == name {
-			return o
-		}
-	}
-	return nil
-}
-
 func (s Scenario) validate() error {
 	switch {
 	case s.Controller == nil:
@@ -183,6 +150,8 @@ func (s Scenario) validate() error {
 		return errors.New("settle, timeout and parallel must not be negative")
 	case s.Baselines < 0 || s.Baselines == 1:
 		return fmt.Errorf("baselines is %d: at least 2 runs are needed to detect which fields vary without faults", s.Baselines)
+	case slices.ContainsFunc(s.KnownFailures, func(k KnownFailure) bool { return k.Run == "" || k.Reason == "" }):
+		return errors.New("knownFailures: each entry needs a run and a reason")
 	case s.Upgrade != nil && s.Upgrade.Previous == nil:
 		return errors.New("upgrade.previous is required")
 	case s.Upgrade != nil && (s.Upgrade.AfterStep < 1 || s.Upgrade.AfterStep > len(s.Steps)):
@@ -206,4 +175,22 @@ func (s Scenario) withDefaults() Scenario {
 		s.Parallel = 1
 	}
 	return s
+}
+
+// Options configures [Run]. All fields are optional.
+type Options struct {
+	// Only, if set, limits the sweep to the runs whose names match. If the expression is "upgrade",
+	// the baseline runs are skipped too.
+	Only *regexp.Regexp
+	// Verbose makes the report show the controller's log, the harmless changes of an upgrade, and
+	// all lists in full. By default, it shows the log only if the controller has died.
+	Verbose bool
+	// Build allows the sweep to download or compile the binaries of the control plane.
+	Build bool
+	// Progress receives a line of text for each phase of the sweep, and at least one line every 20
+	// seconds. By default, the lines are discarded.
+	Progress io.Writer
+	// Repeat returns a shell command that repeats the named run with a verbose report. The report
+	// prints the command for each entry of Report.Causes.
+	Repeat func(run string) string
 }

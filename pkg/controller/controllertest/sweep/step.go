@@ -17,6 +17,57 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/yamlstream"
 )
 
+// Step is one change that a scenario makes to the cluster, as a person would with kubectl. Exactly
+// one of Apply, Patch and Delete must be set.
+//
+// Each string contains YAML, with "---" between objects. $NAMESPACE is replaced with the namespace
+// of the run, which is also the default namespace of the objects. $PORT1, $PORT2 and so on are
+// replaced with free ports, as described for [Program].
+type Step struct {
+	// Apply holds objects to write with server-side apply. If one of the objects is being deleted,
+	// the step first waits for the deletion to finish.
+	Apply string
+	// Patch holds JSON merge patches, each with an apiVersion, a kind and a name. A patch that
+	// contains a status is also sent to the status subresource.
+	Patch string
+	// Delete holds the objects to delete. If an object has a name, its other fields are ignored. An
+	// object without a name is a pattern, as described for Want, and all matching objects are
+	// deleted. The step fails if a named object does not exist, or if nothing matches a pattern.
+	Delete string
+	// Propagation is the propagation policy for Delete. The default is Background.
+	Propagation metav1.DeletionPropagation
+
+	// Want holds patterns that objects must match after the step. A pattern is a partial object
+	// that contains only the fields to check. If the pattern has no name, any object of its kind
+	// can match. Each list item in the pattern must match some item of the actual list. A null
+	// requires the field to be absent.
+	//
+	// Set Want in every step. Otherwise, a controller that never works passes the test, because its
+	// runs are only compared with each other.
+	Want string
+	// Gone holds objects that must not exist after the step. They are matched in the same way as
+	// the objects in Delete.
+	Gone string
+
+	// NoFaults prevents faults from starting in this step. A fault that started in the previous
+	// step can still last through this step.
+	NoFaults bool
+}
+
+// Objects is a list of Kubernetes objects. In the arguments of Scenario.Invariant, it is a snapshot
+// of the objects that the steps or the controller wrote. The objects must not be modified.
+type Objects []*unstructured.Unstructured
+
+// Get returns the object with the given kind and name, or nil if there is none.
+func (objects Objects) Get(kind, name string) *unstructured.Unstructured {
+	for _, o := range objects {
+		if o.GetKind() == kind && o.GetName() == name {
+			return o
+		}
+	}
+	return nil
+}
+
 // parsedStep is a Step whose YAML is decoded and whose variables, such as $NAMESPACE, are expanded.
 type parsedStep struct {
 	verb                string // apply, patch or delete
@@ -72,17 +123,11 @@ func parseObjects(text string) (objects Objects, _ error) {
 	return objects, nil
 }
 
-// matchesName reports whether o has the same name as pattern. A pattern without a name matches
-// every object.
-func matchesName(pattern, o *unstructured.Unstructured) bool {
-	return pattern.GetName() == "" || pattern.GetName() == o.GetName()
-}
-
 // selects reports whether pattern, an entry of Step.Delete or Step.Gone, matches o. If pattern has
 // a name, only the names are compared. Otherwise, o must match every field of pattern.
 func selects(pattern, o *unstructured.Unstructured) bool {
 	if pattern.GetName() != "" {
-		return matchesName(pattern, o)
+		return pattern.GetName() == o.GetName()
 	}
 	return firstMismatch("", pattern.Object, o.Object) == nil
 }

@@ -1,22 +1,26 @@
 package sweep
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"log"
 	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/progress"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
 
@@ -29,13 +33,34 @@ func Test(t *testing.T, scenario Scenario) {
 	if testing.Short() {
 		t.Skip("needs a control plane: run it without -short")
 	}
-	s := &sweep{
-		scenario: scenario,
-		options: Options{Progress: t.Output(), Verbose: testing.Verbose(), Repeat: func(run string) string {
-			pattern := strings.ReplaceAll(regexp.QuoteMeta(t.Name()+"/"+run), "/", "$/^")
-			return fmt.Sprintf("go test%s -run '^%s$'", buildTags(), pattern)
-		}},
-		ifSelected: func(run string, body func()) { t.Run(run, func(*testing.T) { body() }) },
+	s := &sweep{sweepResults: sweepResults{scenario: scenario}, options: Options{Progress: t.Output(), Verbose: testing.Verbose()}}
+	s.options.Repeat = func(run string) string {
+		pattern := strings.ReplaceAll(regexp.QuoteMeta(t.Name()+"/"+run), "/", "$/^")
+		return fmt.Sprintf("go test%s -v -run '^%s$'", buildTags(), pattern)
+	}
+	// Only t.Run knows whether -run and -skip select a name. So each subtest starts before its run,
+	// and then waits for the verdicts, which are final at the end of the sweep.
+	var subtests sync.WaitGroup
+	finished := make(chan struct{})
+	defer subtests.Wait()
+	defer close(finished)
+	s.isSelected = func(run string) bool {
+		started := make(chan bool)
+		subtests.Go(func() {
+			defer close(started)
+			t.Run(run, func(t *testing.T) {
+				started <- true
+				<-finished
+				if i := slices.IndexFunc(s.runs, func(res *result) bool { return res.fault.name == run }); i < 0 {
+					t.Error("the sweep stopped before this run finished")
+				} else if v := s.verdictOf(s.runs[i]); v == failed {
+					t.Fail()
+				} else if v != passed {
+					t.Log("counted among the", v)
+				}
+			})
+		})
+		return <-started
 	}
 	if patterns := strings.Split(flag.Lookup("test.run").Value.String(), "/"); len(patterns) > strings.Count(t.Name(), "/")+1 {
 		s.isOnlyUpgrade = selectsOnlyUpgrade(patterns[len(patterns)-1])
@@ -65,24 +90,6 @@ func buildTags() string {
 	return ""
 }
 
-// Options configures [Run]. All fields are optional.
-type Options struct {
-	// Only, if set, limits the sweep to the runs whose names match. If the expression is "upgrade",
-	// the baseline runs are skipped too.
-	Only *regexp.Regexp
-	// Verbose makes the report print all lists in full, such as the list of fields that were not
-	// compared. By default, long lists are shortened.
-	Verbose bool
-	// Build allows the sweep to download or compile the binaries of the control plane.
-	Build bool
-	// Progress receives a line of text for each phase of the sweep, and at least one line every 20
-	// seconds. By default, the lines are discarded.
-	Progress io.Writer
-	// Repeat returns a shell command that repeats the run with the given name. The report prints
-	// the command for each entry of Report.Causes.
-	Repeat func(run string) string
-}
-
 // Run is like [Test], but returns the report instead of failing a test. Use it in a command, or in
 // a test that expects findings.
 //
@@ -90,18 +97,11 @@ type Options struct {
 // If some runs had already finished, Run also returns a report on them, which is marked as
 // incomplete.
 func Run(ctx context.Context, scenario Scenario, options Options) (*Report, error) {
-	if options.Progress == nil {
-		options.Progress = io.Discard
-	}
 	s := &sweep{
-		scenario:      scenario,
+		sweepResults:  sweepResults{scenario: scenario},
 		options:       options,
 		isOnlyUpgrade: options.Only != nil && selectsOnlyUpgrade(options.Only.String()),
-		ifSelected: func(run string, body func()) {
-			if options.Only == nil || options.Only.MatchString(run) {
-				body()
-			}
-		},
+		isSelected:    func(run string) bool { return options.Only == nil || options.Only.MatchString(run) },
 	}
 	return s.run(ctx)
 }
@@ -115,18 +115,17 @@ func selectsOnlyUpgrade(expression string) bool {
 
 // sweep executes all runs of a scenario and collects their results.
 type sweep struct {
-	scenario Scenario
-	options  Options
-	// ifSelected calls body if the run with the given name was selected, for example with -run. It
-	// is called concurrently.
-	ifSelected    func(run string, body func())
+	sweepResults
+	mu sync.Mutex // guards sweepResults.nondeterministic
+
+	options Options
+	// isSelected reports whether the named run was selected, for example with -run. It must be
+	// called only once for each run.
+	isSelected    func(run string) bool
 	isOnlyUpgrade bool
 
-	ignore   compare.IgnoreList
-	progress *progressLog
-
-	mu      sync.Mutex
-	results sweepResults
+	progress *log.Logger
+	runsLeft atomic.Int64 // the number of unfinished runs in the current phase
 }
 
 func (s *sweep) run(ctx context.Context) (_ *Report, err error) {
@@ -137,22 +136,25 @@ func (s *sweep) run(ctx context.Context) (_ *Report, err error) {
 	if s.ignore, err = compare.ParseIgnoreList(s.scenario.Ignore); err != nil {
 		return nil, err
 	}
-	s.progress = startProgress(s.options.Progress)
-	defer s.progress.stop()
+	s.progress = log.New(cmp.Or(s.options.Progress, io.Discard), "", 0)
+	defer progress.Start(func() {
+		if left := s.runsLeft.Load(); left > 0 {
+			s.progress.Printf("  runs left: %d", left)
+		}
+	})()
 
-	if s.scenario.Upgrade != nil {
-		s.ifSelected(upgradeRunName, func() { err = s.sweepUpgrade(ctx) })
+	if s.scenario.Upgrade != nil && s.isSelected(upgradeRunName) {
+		err = s.sweepUpgrade(ctx)
 	} else if s.isOnlyUpgrade {
 		return nil, errors.New("the scenario has no upgrade")
 	}
 	if err == nil && !s.isOnlyUpgrade {
 		err = s.sweepFaults(ctx)
 	}
-	if len(s.results.runs) == 0 {
+	if len(s.runs) == 0 {
 		return nil, err
 	}
-	s.results.isIncomplete = err != nil
-	return newReport(s.results, s.ignore, s.options), err
+	return reporter{&s.sweepResults, s.options}.report(err != nil), err
 }
 
 // sweepUpgrade executes the upgrade test. It starts a separate control plane, because the test
@@ -172,16 +174,18 @@ func (s *sweep) sweepUpgrade(ctx context.Context) error {
 		return err
 	}
 
-	s.progress.startPhase("testing the upgrade", 1)
-	defer s.progress.left.Add(-1)
-	res, err := runner.execute(ctx, fault{name: upgradeRunName, step: upgrade.AfterStep - 1, start: atUpgrade}, nil, runUpgrade(plane))
+	s.progress.Print("testing the upgrade")
+	s.runsLeft.Store(1)
+	defer s.runsLeft.Store(0)
+	f := fault{name: upgradeRunName, step: upgrade.AfterStep - 1, start: atUpgrade}
+	res, err := runner.execute(ctx, f, func(c *checker) error { return runUpgrade(c, plane) })
 	if err == nil && !res.wasInjected {
 		err = res.findingsError(fmt.Sprintf("step %d does not work with the previous version", res.lastStep+1))
 	}
 	if err != nil {
 		return errors.Join(plane.Err(), fmt.Errorf("upgrade: %w", err))
 	}
-	s.results.runs = append(s.results.runs, res)
+	s.runs = append(s.runs, res)
 	return plane.Err()
 }
 
@@ -217,19 +221,20 @@ func (s *sweep) sweepFaults(ctx context.Context) (err error) {
 		}
 		// Every run with a fault would only repeat these findings.
 		if len(res.findings) > 0 {
-			s.results.runs = append(s.results.runs, res)
+			s.runs = append(s.runs, res)
 			return nil
 		}
 	}
-	if s.results.baseline, err = newBaseline(runs, len(s.scenario.Steps), s.ignore); err != nil {
+	if s.baseline, err = newBaseline(runs, len(s.scenario.Steps), s.ignore); err != nil {
 		return err
 	}
-	return s.executeFaults(ctx, runner, s.results.baseline)
+	runner.baseline = s.baseline
+	return s.executeFaults(ctx, runner)
 }
 
 func (s *sweep) startControlPlane(ctx context.Context, crds []string) (*controlplane.ControlPlane, error) {
-	s.progress.startPhase("starting a control plane", 0)
-	return controlplane.Start(ctx, controlplane.Config{Full: true, CRDs: crds, Build: s.options.Build, Out: s.progress.out.Writer()})
+	s.progress.Print("starting a control plane")
+	return controlplane.Start(ctx, controlplane.Config{Full: true, CRDs: crds, Build: s.options.Build, Out: s.progress.Writer()})
 }
 
 func (s *sweep) newRunner(ctx context.Context, plane *controlplane.ControlPlane) (*runner, error) {
@@ -238,29 +243,33 @@ func (s *sweep) newRunner(ctx context.Context, plane *controlplane.ControlPlane)
 		return nil, err
 	}
 	existing, err := cluster.list(ctx, objectKey{resource: secrets})
-	return &runner{s.scenario, s.ignore, cluster, existing}, err
+	return &runner{scenario: s.scenario, ignore: s.ignore, isVerbose: s.options.Verbose, cluster: cluster, secrets: existing}, err
 }
 
 // executeBaselines runs the scenario several times without faults and returns the results. The runs
 // start more than a second apart, so that values derived from the clock differ between them.
 func (s *sweep) executeBaselines(ctx context.Context, runner *runner) ([]*result, error) {
-	s.progress.startPhase("running the scenario without faults", s.scenario.Baselines)
+	s.progress.Print("running the scenario without faults")
 	runs, start := make([]*result, s.scenario.Baselines), time.Now()
 	return runs, s.inParallel(ctx, len(runs), func(ctx context.Context, i int) (err error) {
 		if err := sleep(ctx, time.Until(start.Add(time.Duration(i)*1100*time.Millisecond))); err != nil {
 			return err
 		}
-		runs[i], err = runner.execute(ctx, fault{}, nil, runBaseline)
+		runs[i], err = runner.execute(ctx, fault{}, runBaseline)
 		return err
 	})
 }
 
 // executeFaults runs the scenario once for each selected fault. It appends the results to
-// s.results, in the order in which listFaults returns the faults.
-func (s *sweep) executeFaults(ctx context.Context, runner *runner, b *baseline) error {
+// s.runs, in the order in which listFaults returns the faults.
+func (s *sweep) executeFaults(ctx context.Context, runner *runner) error {
+	faults, err := s.selectFaults()
+	if err != nil || len(faults) == 0 {
+		return err
+	}
 	steps := s.scenario.Steps
 	for step := range steps {
-		s.progress.out.Print("  ", b.describeWrites(step))
+		s.progress.Print("  ", s.baseline.describeWrites(step))
 	}
 	// A fault that lasts into the next step can make the controller skip part of the current step,
 	// which can legitimately change the result. To learn which fields this affects, the sweep uses
@@ -280,26 +289,37 @@ func (s *sweep) executeFaults(ctx context.Context, runner *runner, b *baseline) 
 		return s.executeFault(ctx, runner, f, skipped.statesAfterSkip())
 	}
 
-	faults := listFaults(steps, b.commonRequests)
-	s.progress.startPhase("running the scenario with faults", len(faults))
+	s.progress.Printf("running the scenario with %d faults", len(faults))
 	runs := make([]*result, len(faults))
-	err := s.inParallel(ctx, len(faults), func(ctx context.Context, i int) (err error) {
-		s.ifSelected(faults[i].name, func() { runs[i], err = execute(ctx, faults[i]) })
+	err = s.inParallel(ctx, len(faults), func(ctx context.Context, i int) (err error) {
+		runs[i], err = execute(ctx, faults[i])
 		return err
 	})
-	runs = slices.DeleteFunc(runs, func(res *result) bool { return res == nil })
-	s.results.runs = append(s.results.runs, runs...)
-	switch {
-	case err != nil:
-		return err
-	case len(s.results.runs) == 0:
-		return fmt.Errorf("none of the %d runs matches the selection: "+
-			"runs exist only for requests that the controller sends in every baseline run", len(faults))
-	case len(runs) > 0 && !slices.ContainsFunc(runs, func(res *result) bool { return !s.results.endedEarly(res) }):
-		return errors.New("every run ended early because of nondeterminism: " +
-			"check that runs leave no state behind for later runs, or add the differing fields to ignore")
+	s.runs = append(s.runs, slices.DeleteFunc(runs, func(res *result) bool { return res == nil })...)
+	deviating := len(s.runsWith(endedEarly, notInjected, partlyStarted))
+	if err == nil && deviating > 0 && deviating+len(s.runsWith(delayedNothing, stayedIdle)) == len(faults) {
+		return errors.New("no fault was tested, because the controller did not behave as in the baseline runs: " +
+			"select more runs, check that runs leave no state behind, or add the differing fields to ignore")
 	}
-	return nil
+	return err
+}
+
+// selectFaults returns the faults of the selected runs. It returns an error if the selection or a
+// known failure matches no run.
+func (s *sweep) selectFaults() ([]fault, error) {
+	const hint = "runs exist only for requests that the controller sends in every baseline run"
+	all := listFaults(s.scenario.Steps, s.baseline.commonRequests)
+	for _, k := range s.scenario.KnownFailures {
+		isUpgrade := s.scenario.Upgrade != nil && k.matches(upgradeRunName)
+		if !isUpgrade && !slices.ContainsFunc(all, func(f fault) bool { return k.matches(f.name) }) {
+			return nil, fmt.Errorf("knownFailures: %q matches no run, so correct or remove it: %s", k.Run, hint)
+		}
+	}
+	selected := slices.DeleteFunc(all, func(f fault) bool { return !s.isSelected(f.name) })
+	if len(selected)+len(s.runs) == 0 {
+		return nil, fmt.Errorf("none of the %d runs matches the selection: %s", len(all), hint)
+	}
+	return selected, nil
 }
 
 // executeFault runs the scenario with the fault f and returns the result. If the run differs from
@@ -307,11 +327,12 @@ func (s *sweep) executeFaults(ctx context.Context, runner *runner, b *baseline) 
 // retries, for up to three attempts in total. afterSkip is passed to runWithFault.
 func (s *sweep) executeFault(ctx context.Context, runner *runner, f fault, afterSkip map[int]compare.State) (res *result, err error) {
 	for range 3 {
-		if res, err = runner.execute(ctx, f, s.results.baseline, runWithFault(afterSkip)); err != nil || !res.isNondeterministic() {
+		res, err = runner.execute(ctx, f, func(c *checker) error { return runWithFault(c, afterSkip) })
+		if err != nil || !res.isNondeterministic() {
 			break
 		}
 		s.mu.Lock()
-		s.results.nondeterministic = append(s.results.nondeterministic, res)
+		s.nondeterministic = append(s.nondeterministic, res)
 		s.mu.Unlock()
 	}
 	return res, err
@@ -322,8 +343,9 @@ func (s *sweep) executeFault(ctx context.Context, runner *runner, f fault, after
 func (s *sweep) inParallel(ctx context.Context, n int, work func(context.Context, int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	s.runsLeft.Store(int64(n))
 	workqueue.ParallelizeUntil(ctx, s.scenario.Parallel, n, func(i int) {
-		defer s.progress.left.Add(-1)
+		defer s.runsLeft.Add(-1)
 		if err := work(ctx, i); err != nil {
 			cancel(err)
 		}

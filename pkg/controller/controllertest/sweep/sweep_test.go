@@ -68,6 +68,9 @@ func expect(t *testing.T, report *sweep.Report, err error, want ...string) (got 
 	return got
 }
 
+// works is a correct controller that creates one Secret.
+var works = toyOf(func(c *toy, _ *corev1.ConfigMap) error { return c.ensureSecret(named("copy")) })
+
 // toyOf returns a controller that has no state of its own.
 func toyOf(reconcile func(*toy, *corev1.ConfigMap) error) sweep.Controller {
 	return newToy(func(c *toy) reconcileFunc { return func(spec *corev1.ConfigMap) error { return reconcile(c, spec) } })
@@ -110,7 +113,9 @@ func TestReportHasNoSecretData(t *testing.T) {
 			return nil
 		}
 	})
-	report, err := sweepRuns(t, sweep.Scenario{Controller: leaksAfterError, Steps: []sweep.Step{{Apply: spec("")}}}, "lost-after")
+	s := sweep.Scenario{ControlPlane: plane.ForTest(t), Controller: leaksAfterError, Steps: []sweep.Step{{Apply: spec("")}}}
+	s.Timeout = shortTimeout
+	report, err := sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("lost-after"), Verbose: true})
 	got := expect(t, report, err, `.metadata.annotations.failed-with-word: got "with <hidden>"`, `token="<hidden>"`,
 		"update ConfigMap/spec: .metadata.annotations.failed-with-word")
 	if strings.Contains(got, secretData) {
@@ -122,7 +127,6 @@ func TestReportHasNoSecretData(t *testing.T) {
 func TestScenariosThatDoNotWork(t *testing.T) {
 	t.Parallel()
 	idle := toyOf(func(*toy, *corev1.ConfigMap) error { return nil })
-	works := toyOf(func(c *toy, _ *corev1.ConfigMap) error { return c.ensureSecret(named("copy")) })
 	create := []sweep.Step{{Apply: spec("")}}
 	for name, test := range map[string]struct {
 		scenario sweep.Scenario
@@ -136,7 +140,8 @@ func TestScenariosThatDoNotWork(t *testing.T) {
 			sweep.Scenario{Controller: works, Steps: []sweep.Step{{Delete: "{apiVersion: v1, kind: Secret}"}}},
 			"error: step 1: the step cannot be executed: no Secret matches",
 		},
-		"no writes": {sweep.Scenario{Controller: idle, Steps: create}, "error: the controller did not write anything"},
+		"no writes":          {sweep.Scenario{Controller: idle, Steps: create}, "error: the controller did not write anything"},
+		"no run is selected": {sweep.Scenario{Controller: works, Steps: create}, "runs matches the selection"},
 		"unknown kind": {
 			sweep.Scenario{Controller: idle, Steps: []sweep.Step{{Apply: "{apiVersion: a.b/v1, kind: Foo, metadata: {name: a}}"}}},
 			"add its CRD",
@@ -171,7 +176,7 @@ func TestScenariosThatDoNotWork(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			report, err := sweepRuns(t, test.scenario, "")
+			report, err := sweepRuns(t, test.scenario, "misspelled")
 			expect(t, report, err, test.want)
 		})
 	}

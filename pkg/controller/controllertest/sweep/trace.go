@@ -51,10 +51,6 @@ func (t *trace) addHeading(heading string) {
 
 func (t *trace) addFault(description string) { t.addHeading("FAULT: " + description) }
 
-func (t *trace) addWrite(w write) {
-	t.add(action{text: w.verb + " " + w.object, paths: w.paths, isFrequent: w.subresource == "status"})
-}
-
 // add appends an action to the current section of the trace. If the action repeats an earlier
 // action, add increments the count of the earlier action instead.
 func (t *trace) add(a action) {

@@ -11,7 +11,7 @@ import (
 func TestTraceCollapsesRepeatedLines(t *testing.T) {
 	tr := &trace{log: io.Discard}
 	add := func(verb, object, subresource string, paths ...string) {
-		tr.addWrite(write{writeID: writeID{verb: verb, object: object, subresource: subresource}, paths: paths})
+		tr.add(action{text: verb + " " + object, paths: paths, isFrequent: subresource == "status"})
 	}
 
 	tr.addHeading("step 1")

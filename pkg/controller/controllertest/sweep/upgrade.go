@@ -1,13 +1,6 @@
 package sweep
 
 import (
-	"context"
-	"errors"
-	"strconv"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
-
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep/internal/compare"
 )
@@ -15,51 +8,35 @@ import (
 // upgradeRunName is the name of the run that tests an upgrade.
 const upgradeRunName = "upgrade"
 
-// runUpgrade returns a function for runner.execute that runs the test described by
-// Scenario.Upgrade. The CRDs of the previous version must already be installed in plane.
-func runUpgrade(plane *controlplane.ControlPlane) func(*run, *result) error {
-	return func(r *run, res *result) error {
-		c, upgrade := newChecker(r, res), r.scenario.Upgrade
-		if err := r.startController(upgrade.Previous); err != nil {
-			return err
-		}
-		if err := runSteps(c, 0, upgrade.AfterStep); err != nil || len(res.findings) > 0 {
-			return err // The caller reports that the previous version failed.
-		}
-		if err := r.stopController(); err != nil {
-			return err
-		}
-
-		for n := upgrade.AfterStep; n < len(r.executor.steps); n++ {
-			if step := r.executor.steps[n]; len(step.want)+len(step.gone) == 0 {
-				res.stepsWithoutWant = append(res.stepsWithoutWant, strconv.Itoa(n+1))
-			}
-		}
-
-		r.injector.inject(r.controller)
-		err := upgradeController(c, plane)
-		if err == nil {
-			err = runRemainingSteps(c)
-		}
-		if r.ctx.Err() != nil {
-			err = context.Cause(r.ctx)
-		}
-		controllerErr, isControllerError := errors.AsType[controllerError](err)
-		_, isRejection := errors.AsType[*apierrors.StatusError](err)
-		switch {
-		case isControllerError:
-			res.findings = append(res.findings, failure("the new version", "", string(controllerErr)))
-		case r.ctx.Err() != nil: // The sweep itself failed or was interrupted.
-			return err
-		case errors.Is(err, errBlocked):
-			res.findings = append(res.findings, failure("the scenario", err.Error(), ""))
-		case isRejection, meta.IsNoMatchError(err):
-			res.findings = append(res.findings, failure("the API server", "rejects", err.Error()))
-		default:
-			return err
-		}
-		return nil
+// runUpgrade runs the test described by Scenario.Upgrade. The CRDs of the previous version must
+// already be installed in plane.
+func runUpgrade(c *checker, plane *controlplane.ControlPlane) error {
+	upgrade, res := c.scenario.Upgrade, c.result
+	if err := c.startController(upgrade.Previous); err != nil {
+		return err
 	}
+	if err := runSteps(c, 0, upgrade.AfterStep); err != nil || len(res.findings) > 0 {
+		return err // The caller reports that the previous version failed.
+	}
+	if err := c.stopController(); err != nil {
+		return err
+	}
+	c.injector.inject(c.controller)
+	if err := upgradeController(c, plane); err != nil || res.hasUnmetWant {
+		return err
+	}
+
+	// Run the remaining steps even after a finding such as a rollout, to report broken steps too.
+	upgradeFindings := res.findings
+	res.findings = nil
+	err := runSteps(c, upgrade.AfterStep, len(c.scenario.Steps))
+	// A write during the start proves nothing, because it need not come from a reconcile.
+	if err == nil && len(res.findings) == 0 && !c.requests.snapshot().hasWriteSince(upgrade.AfterStep) {
+		res.findings = append(res.findings, failure("the new version", "was not seen to work, because no step made it write: "+
+			"add an edit after the upgrade, and if there already is one, read the log with -v", ""))
+	}
+	res.findings = compare.AppendNew(upgradeFindings, res.findings)
+	return err
 }
 
 // upgradeController updates the CRDs, starts the new version of the controller, and waits until the
@@ -101,18 +78,4 @@ func upgradeController(c *checker, plane *controlplane.ControlPlane) error {
 	c.result.findings, c.result.changes = append(findings, c.result.findings...), changes
 	c.result.ignored = append(ignoredFindings, ignoredChanges...)
 	return nil
-}
-
-// runRemainingSteps runs the steps that follow the upgrade. It runs them even if the upgrade
-// already caused a finding, such as a rollout, so that broken steps are reported too. It skips them
-// only if a Step.Want or Step.Gone was not met after the upgrade.
-func runRemainingSteps(c *checker) error {
-	if c.result.hasUnmetWant {
-		return nil
-	}
-	upgradeFindings := c.result.findings
-	c.result.findings = nil
-	err := runSteps(c, c.scenario.Upgrade.AfterStep, len(c.scenario.Steps))
-	c.result.findings = compare.AppendNew(upgradeFindings, c.result.findings)
-	return err
 }

@@ -95,7 +95,7 @@ func TestUpgradeBugAndTwin(t *testing.T) {
 			Upgrade: &sweep.Upgrade{Previous: version(1, false), CRDs: widgetCRD(t, "v1", "size"), AfterStep: 1},
 			Timeout: shortTimeout,
 		}
-		return sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("^upgrade$")})
+		return sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("^upgrade$"), Verbose: true})
 	}
 
 	t.Run("bug", func(t *testing.T) {

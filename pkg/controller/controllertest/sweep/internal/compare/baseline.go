@@ -178,7 +178,7 @@ func (b *Baseline) CompareCounts(step int, got map[Field]int) (findings []Findin
 func (b *Baseline) CompareRestart(before, after State) (findings []Finding) {
 	for _, f := range differingFields(before, after) {
 		if b.varying.Has(f) && !b.optional.Has(f) {
-			findings = append(findings, Finding{Kind: ChangedByRestart, Field: f})
+			findings = append(findings, Finding{Kind: Failed, Field: f, Message: "changed when the controller restarted"})
 		}
 	}
 	return findings

@@ -12,5 +12,5 @@
 //	upgrade.go    compares the objects before and after an upgrade of the controller
 //	ignore.go     applies the scenario's ignore list
 //	finding.go    describes a difference
-//	group.go      groups the runs that have the same findings
+//	group.go      groups the runs that have similar findings
 package compare

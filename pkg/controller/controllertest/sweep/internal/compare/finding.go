@@ -2,6 +2,7 @@ package compare
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -16,8 +17,6 @@ const (
 	// TooOften means that an object was created, deleted or rolled out more often than in the
 	// baseline.
 	TooOften
-	// ChangedByRestart means that a restart of the controller changed a random value.
-	ChangedByRestart
 	// StepBlocked means that a step could not be executed, although it worked in the baseline runs.
 	StepBlocked
 	// Failed means that something is wrong regardless of the baseline, such as a violated
@@ -28,10 +27,6 @@ const (
 	RolledOutByUpgrade
 	// ChangedByUpgrade means that an upgrade changed any other field, or created an object.
 	ChangedByUpgrade
-	// DeletedByUpgrade means that an upgrade deleted an object.
-	DeletedByUpgrade
-	// RecreatedByUpgrade means that an upgrade deleted an object and created it again.
-	RecreatedByUpgrade
 )
 
 // Finding describes one problem that a test run detected, such as a field with an unexpected value.
@@ -62,12 +57,6 @@ func (f Finding) describeProblem(redact func(string) string) string {
 	switch f.Kind {
 	case Failed, StepBlocked:
 		return strings.TrimSpace(f.Message + " " + redact(f.Detail))
-	case ChangedByRestart:
-		return "changed when the controller restarted"
-	case DeletedByUpgrade:
-		return "the upgrade deleted the object"
-	case RecreatedByUpgrade:
-		return "the upgrade deleted the object and created it again"
 	case RolledOutByUpgrade:
 		return describeChange(want, got) + ", which rolls out the pods"
 	case ChangedByUpgrade:
@@ -130,4 +119,36 @@ func Summarize(items []string, n int) string {
 		return strings.Join(items, ", ")
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(items[:n], ", "), len(items)-n)
+}
+
+// conditionField splits a path into the path of a condition and the name of one of its fields.
+var conditionField = regexp.MustCompile(`^(.*\.conditions\[[^\]]*\])\.(\w+)$`)
+
+// MergeConditions replaces the findings about the fields of each condition with one finding about
+// the condition. Its values list the differing fields, as in `status="True" reason="Failed"`.
+func MergeConditions(findings []Finding) (merged []Finding) {
+	for _, f := range findings {
+		match := conditionField.FindStringSubmatch(f.Path)
+		if match == nil || f.Kind == Failed {
+			merged = append(merged, f)
+			continue
+		}
+		condition := Finding{Kind: f.Kind, Field: Field{f.Object, match[1]}}
+		if len(merged) == 0 || merged[len(merged)-1].Field != condition.Field {
+			merged = append(merged, condition)
+		}
+		last := &merged[len(merged)-1]
+		last.Message = match[2] // not printed; lets Group tell a wrong status from a wrong message
+		last.Got, last.Want = prependField(last.Got, match[2], f.Got), prependField(last.Want, match[2], f.Want)
+	}
+	return merged
+}
+
+// prependField adds a field to the value of a merged condition. Findings are sorted by path, so the
+// status and the reason end up before the message, which can be too long to print in full.
+func prependField(condition []string, name string, values []string) []string {
+	if len(values) == 0 {
+		return condition
+	}
+	return []string{strings.Join(append([]string{name + "=" + strings.Join(values, ",")}, condition...), " ")}
 }

@@ -60,10 +60,13 @@ func TestGroup(t *testing.T) {
 		want   [][]int
 	}{
 		{"runs with the same findings", []string{"A.x B", "A.x B"}, [][]int{{0, 1}}},
-		{"a run with some of the findings", []string{"A.x B", "B"}, [][]int{{0, 1}}},
-		{"two bugs whose runs share a field", []string{"S.ready A", "S.ready B", "S.ready B", "S.ready"}, [][]int{{0, 3}, {1, 2}}},
+		{"a bug whose findings vary", []string{"A B C", "A B C D", "B C D E F"}, [][]int{{0, 1, 2}}},
+		{"a bug that strikes more often", []string{"A.x[1]", "A.x[1] A.x[2] A.x[3]"}, [][]int{{0, 1}}},
+		{"a later bug with one finding of an earlier bug", []string{"A B C", "A B C D", "B", "B"}, [][]int{{0, 1}, {2, 3}}},
+		{"an earlier bug with one finding of a later bug", []string{"B", "A B C"}, [][]int{{0}, {1}}},
+		{"two bugs whose runs share a field", []string{"S.ready A", "S.ready B", "S.ready B"}, [][]int{{0}, {1, 2}}},
 		{"two fields of one object", []string{"A.x", "A.y"}, [][]int{{0}, {1}}},
-		{"a run with two known bugs joins nothing together", []string{"A", "B", "A B"}, [][]int{{0}, {1, 2}}},
+		{"a run with two known bugs joins nothing together", []string{"A B", "C", "A B C"}, [][]int{{0, 2}, {1}}},
 	} {
 		var runs [][]Finding
 		for _, run := range test.runs {
@@ -78,6 +81,30 @@ func TestGroup(t *testing.T) {
 		if diff := cmp.Diff(test.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", test.reason, diff)
 		}
+	}
+}
+
+func TestCauseHoldsEachFindingOnce(t *testing.T) {
+	got := Group([][]Finding{findingsIn("A B"), findingsIn("A B C"), findingsIn("A B C")})[0].New
+
+	if diff := cmp.Diff([][]Finding{findingsIn("A B"), findingsIn("C"), {}}, got); diff != "" {
+		t.Errorf("the new findings of each run (-want +got):\n%s", diff)
+	}
+}
+
+func TestConditionTakesOneLine(t *testing.T) {
+	baseline := baselineOf(t, foo("status: {conditions: [{type: Ready, status: 'True', reason: Up}]}"))
+	state := newTestRun(t, 4).state(
+		foo(`status: {conditions: [{type: Ready, status: 'False', reason: Down}, {type: Bad, status: 'True'}]}`))
+
+	got := describeAll(MergeConditions(baseline.CompareState(0, state)))
+
+	want := []string{
+		`Foo/a .status.conditions[Bad]: got type="Bad" status="True", expected none`,
+		`Foo/a .status.conditions[Ready]: got status="False" reason="Down", expected status="True" reason="Up"`,
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the findings (-want +got):\n%s", diff)
 	}
 }
 

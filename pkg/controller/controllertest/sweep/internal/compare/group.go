@@ -2,11 +2,15 @@ package compare
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // findingKey holds the parts of a Finding that determine whether two runs found the same problem.
-// It omits the field values, because they often depend on the step.
+// It omits the field values, because they often depend on the step. It also omits list indexes,
+// because they depend on how often a bug has struck.
 type findingKey struct {
 	kind  Kind
 	field Field
@@ -16,7 +20,10 @@ type findingKey struct {
 	message, detail string
 }
 
+var listIndex = regexp.MustCompile(`\[\d+\]`)
+
 func keyOf(f Finding) findingKey {
+	f.Path = listIndex.ReplaceAllString(f.Path, "[]")
 	return findingKey{f.Kind, f.Field, cmp.Compare(len(f.Got), len(f.Want)), f.Message, f.Detail}
 }
 
@@ -25,37 +32,37 @@ type Cause struct {
 	// Runs holds indexes into the slice that was passed to Group. The report describes the first of
 	// these runs in detail.
 	Runs []int
-	// New and Known split the findings of the first run. Known holds the findings that already
-	// appear in an earlier Cause, and New holds the remaining findings.
-	New, Known []Finding
+	// New[i] holds the findings of Runs[i] that no earlier run of this Cause has.
+	New [][]Finding
+
+	keys sets.Set[findingKey] // the findings of all runs
 }
 
 // Group groups test runs that probably failed because of the same bug. runs holds the findings of
 // each run, and must be sorted with the simplest run first.
 //
-// Each run with a new finding starts a new Cause. A run without new findings is added to an
-// existing Cause that shares a finding with the run. If several causes introduced findings of the
-// run, Group picks the latest of them. Every finding appears in some Cause, but one bug can be
-// split across several causes.
-func Group(runs [][]Finding) (causes []Cause) {
-	causeOf := map[findingKey]int{}
+// A run joins the Cause of the first earlier run that is similar, and otherwise starts a new Cause.
+// Two runs are similar if each shares more than half of its findings with the other. A wrong guess
+// costs only a trace, because each Cause holds the distinct findings of all its runs.
+func Group(runs [][]Finding) (causes []*Cause) {
+	keysOf, causeOf := make([]sets.Set[findingKey], len(runs)), make([]*Cause, len(runs))
 	for run, findings := range runs {
-		cause, latest := Cause{Runs: []int{run}}, -1
+		keys := sets.New[findingKey]()
 		for _, f := range findings {
-			if n, isKnown := causeOf[keyOf(f)]; isKnown {
-				cause.Known, latest = append(cause.Known, f), max(latest, n)
-			} else {
-				cause.New = append(cause.New, f)
-			}
+			keys.Insert(keyOf(f))
 		}
-		for _, f := range cause.New {
-			causeOf[keyOf(f)] = len(causes)
+		isSimilar := func(other sets.Set[findingKey]) bool {
+			return 2*len(keys.Intersection(other)) > max(len(keys), len(other))
 		}
-		if len(cause.New) > 0 {
+		cause := &Cause{}
+		if earlier := slices.IndexFunc(keysOf[:run], isSimilar); earlier >= 0 {
+			cause = causeOf[earlier]
+		} else {
 			causes = append(causes, cause)
-		} else if latest >= 0 {
-			causes[latest].Runs = append(causes[latest].Runs, run)
 		}
+		added := slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return cause.keys.Has(keyOf(f)) })
+		cause.Runs, cause.New, cause.keys = append(cause.Runs, run), append(cause.New, added), cause.keys.Union(keys)
+		keysOf[run], causeOf[run] = keys, cause
 	}
 	return causes
 }
@@ -72,7 +79,9 @@ func (f Finding) DependsOnBaseline() bool {
 // fault was injected.
 func WithoutNondeterminism(findings, withoutFault []Finding) []Finding {
 	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool {
-		isSame := func(other Finding) bool { return keyOf(other) == keyOf(f) && slices.Equal(other.Got, f.Got) }
+		isSame := func(other Finding) bool {
+			return keyOf(other) == keyOf(f) && other.Path == f.Path && slices.Equal(other.Got, f.Got)
+		}
 		return f.DependsOnBaseline() && slices.ContainsFunc(withoutFault, isSame)
 	})
 }

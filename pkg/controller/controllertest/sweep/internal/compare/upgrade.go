@@ -24,10 +24,10 @@ func CompareUpgrade(s UpgradeSnapshot, n *Normalizer) (findings, otherChanges []
 	for _, before := range s.Before {
 		name, after := n.NameOf(before), withUIDOf(before, s.After)
 		if after == nil || after.GetDeletionTimestamp() != nil && before.GetDeletionTimestamp() == nil {
-			deletion := Finding{Kind: DeletedByUpgrade, Field: Field{name, Deletions}}
+			deletion := Finding{Kind: Failed, Field: Field{name, Deletions}, Message: "the upgrade deleted the object"}
 			after = nil
 			if i := slices.IndexFunc(created, func(o *unstructured.Unstructured) bool { return n.NameOf(o) == name }); i >= 0 {
-				deletion.Kind, after = RecreatedByUpgrade, created[i]
+				deletion.Message, after = deletion.Message+" and created it again", created[i]
 				created = slices.Delete(created, i, i+1)
 			}
 			findings = append(findings, deletion)
