@@ -13,6 +13,6 @@ if ! hash prometheus promtool chromium crun umoci 2>/dev/null; then
   "${sudo[@]}" apt-get -q update
   "${sudo[@]}" apt-get -q -o DPkg::Lock::Timeout=120 install -y --no-install-recommends prometheus chromium crun umoci
 fi
-if ! hash traefik actionlint 2>/dev/null; then
-  micromamba create -y -q -p "$conda" --override-channels -c conda-forge traefik=3 actionlint
+if ! hash traefik actionlint ko 2>/dev/null; then
+  micromamba create -y -q -p "$conda" --override-channels -c conda-forge traefik=3 actionlint ko
 fi

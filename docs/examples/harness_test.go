@@ -5,18 +5,15 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
@@ -26,20 +23,9 @@ var plane = controlplane.Shared{Config: controlplane.Config{
 	ExtraAPIServerArgs: []string{"--enable-admission-plugins=OwnerReferencesPermissionEnforcement"},
 }}
 
-// TestMain lets the test binary act as the example program. This saves a build and runs the program
-// under the race detector.
 func TestMain(m *testing.M) {
-	switch os.Getenv("RUN_PLATFORM") {
-	case "":
-		os.Exit(plane.Main(m))
-	case "sweep": // the sweep stops the process
-	default:
-		go func() { // stdin is closed if the test dies
-			_, _ = io.Copy(io.Discard, os.Stdin)
-			os.Exit(1)
-		}()
-	}
-	main()
+	controllertest.RunMainIfRequested(main)
+	os.Exit(plane.Main(m))
 }
 
 // cluster is an administrator's view of a control plane on which the manifests are installed.
@@ -112,40 +98,14 @@ func waitForMatch(t *testing.T, pattern string, get func() []byte) (match []stri
 
 // process is the running program.
 type process struct {
-	*os.Process
-	t                      *testing.T
-	health, metrics, debug string
-	wait                   func() error
+	*controllertest.Process
+	t *testing.T
 }
 
 // start runs the program for the test's namespace, and waits until it is ready.
-func (c *cluster) start(args ...string) *process {
-	t := c.t
-	address := func() string {
-		port, err := controlplane.FreePort()
-		must(t, err)
-		return "127.0.0.1:" + port
-	}
-	p := &process{t: t, health: address(), metrics: address(), debug: address()}
-	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
-	must(t, c.WriteKubeconfig(kubeconfig, c.proxy.Config()))
-
-	cmd := exec.Command(os.Args[0], "--kubeconfig="+kubeconfig, "--namespaces="+c.namespace,
-		"--leader-election-namespace="+name, "--health-probe-bind-address="+p.health,
-		"--metrics-bind-address="+p.metrics, "--debug-bind-address="+p.debug)
-	cmd.Args = append(cmd.Args, args...)
-	cmd.Env = []string{"RUN_PLATFORM=true"}
-	cmd.Stderr = t.Output()
-	_, err := cmd.StdinPipe() // stays open while this process lives: see TestMain
-	must(t, err)
-	must(t, cmd.Start())
-	p.Process, p.wait = cmd.Process, sync.OnceValue(cmd.Wait)
-	t.Cleanup(func() {
-		_ = p.Signal(syscall.SIGTERM) // it may have exited
-		must(t, p.wait())
-	})
-	p.waitFor(p.health+"/readyz", "^ok$")
-	return p
+func (c *cluster) start(flags ...string) *process {
+	flags = append(flags, "--namespaces="+c.namespace, "--leader-election-namespace="+name)
+	return &process{Process: controllertest.StartProcess(c.t, c.proxy.Config(), flags...), t: c.t}
 }
 
 // waitFor waits until the response of one of the program's endpoints matches pattern.
@@ -168,7 +128,7 @@ func (p *process) waitFor(endpoint, pattern string) []string {
 // metric returns the value of the first series that starts with prefix.
 func (p *process) metric(prefix string) float64 {
 	p.t.Helper()
-	match := p.waitFor(p.metrics+"/metrics", "\n"+regexp.QuoteMeta(prefix)+`\S* (.*)`)
+	match := p.waitFor(p.MetricsAddress+"/metrics", "\n"+regexp.QuoteMeta(prefix)+`\S* (.*)`)
 	value, err := strconv.ParseFloat(match[1], 64)
 	must(p.t, err)
 	return value

@@ -1,5 +1,5 @@
 // Command platform runs three example controllers in one process: for Foos, CronJobs and Tenants.
-// docs/embed.md explains them step by step.
+// docs/embed.md lists what each of them shows.
 package main
 
 import (

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -59,7 +58,7 @@ func TestAnnotationPausesAFoo(t *testing.T) {
 	c := install(t, plane.ForTest(t))
 	p := c.start()
 	c.apply("Foo", "{namespace: NS, name: shop, annotations: {steadwatch.tejo.dev/paused: not yet}}", "{deploymentName: web, replicas: 2}")
-	p.waitFor(p.debug+c.expand("/debug/explain?kind=foo&key=NS/shop"), `(?s)^paused: .*not yet.*success`)
+	p.waitFor(p.DebugAddress+c.expand("/debug/explain?kind=foo&key=NS/shop"), `(?s)^paused: .*not yet.*success`)
 	c.waitFor(deploymentPath+"web", notFound)
 
 	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: web, replicas: 2}")
@@ -77,7 +76,7 @@ func TestForegroundDeletionRecreatesNoChild(t *testing.T) {
 	c.waitFor(fooPath+"shop", notFound)
 	c.waitFor(deploymentPath+"web", notFound)
 	// Only the first apply has created a Deployment.
-	p.waitFor(p.metrics+"/metrics", `rest_client_requests_total{code="201",.*method="PATCH"} 1\n`)
+	p.waitFor(p.MetricsAddress+"/metrics", `rest_client_requests_total{code="201",.*method="PATCH"} 1\n`)
 }
 
 func TestLateWatchCausesNoSecondJob(t *testing.T) {
@@ -125,7 +124,7 @@ func TestTerminalErrorIsExplainedAndNotRetried(t *testing.T) {
 	p := c.start()
 	c.apply("CronJob", "{namespace: NS, name: report}", "{every: often}")
 	c.waitFor(eventPath, "InvalidSchedule")
-	p.waitFor(p.debug+c.expand("/debug/explain?kind=cronjob&key=NS/report"), `(?s)^blocked: .*"often".*terminal`)
+	p.waitFor(p.DebugAddress+c.expand("/debug/explain?kind=cronjob&key=NS/report"), `(?s)^blocked: .*"often".*terminal`)
 	p.waitForMetricAbove(cronJobReconciles, 0)
 	if retries := p.metric(`workqueue_retries_total{name="cronjob"}`); retries != 0 {
 		t.Errorf("got %v retries, want none", retries)
@@ -138,13 +137,13 @@ func TestTerminalErrorIsExplainedAndNotRetried(t *testing.T) {
 func TestClusterScopedOwner(t *testing.T) {
 	c := install(t, plane.ForTest(t))
 	var closeAttempts atomic.Int32
-	c.start(serveBilling(t, func(w http.ResponseWriter, r *http.Request) {
+	p := c.start(serveBilling(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodDelete && closeAttempts.Add(1) == 1 {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))
 	c.apply("Tenant", "{name: acme}", "{namespaces: [NS], pods: 5}")
-	c.waitFor(tenantPath+"acme", "Provisioned")
+	p.WaitForReady(tenantResource)
 
 	t.Log("A namespaced child is recreated, and pruned.")
 	c.delete(quotaPath + "acme")
@@ -172,9 +171,9 @@ func TestStandbyTakesOver(t *testing.T) {
 	leader := c.start("--watch-canary-interval=1s")
 	leader.waitForMetricAbove(isLeader, 0)
 	leader.waitForMetricAbove("steadwatch_canary_last_observed_timestamp_seconds", 0)
-	leader.waitFor(leader.health+"/healthz", "^ok$")
+	leader.waitFor(leader.HealthAddress+"/healthz", "^ok$")
 	standby := c.start()
-	standby.waitFor(standby.health+"/healthz", "^ok$")
+	standby.waitFor(standby.HealthAddress+"/healthz", "^ok$")
 
 	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: web, replicas: 1}")
 	leader.waitForMetricAbove(`steadwatch_reconcile_duration_seconds_count{controller="foo",result="success"}`, 0)
@@ -184,8 +183,7 @@ func TestStandbyTakesOver(t *testing.T) {
 		}
 	}
 
-	must(t, leader.Signal(syscall.SIGTERM))
-	must(t, leader.wait())
+	<-leader.Terminate()
 	c.apply("Foo", "{namespace: NS, name: shop}", "{deploymentName: web, replicas: 4}")
 	c.waitFor(deploymentPath+"web", `"replicas":4`)
 }
@@ -209,10 +207,10 @@ func TestSIGTERMFinishesReconcilesAndReleasesTheLease(t *testing.T) {
 		return nil
 	})
 
-	must(t, p.Signal(syscall.SIGTERM))
-	p.waitFor(p.health+"/readyz", "shutdown")
+	exited := p.Terminate()
+	p.waitFor(p.HealthAddress+"/readyz", "shutdown")
 	close(respond)
-	must(t, p.wait())
+	<-exited
 	c.waitFor(tenantPath+"slow", "Provisioned")
 	c.waitFor("/apis/coordination.k8s.io/v1/namespaces/platform/leases/platform", `"holderIdentity":""`)
 

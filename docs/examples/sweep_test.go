@@ -27,7 +27,7 @@ func newScenario(flags ...string) sweep.Scenario {
 		"--health-probe-bind-address=", "--metrics-bind-address=", "--debug-bind-address=",
 	}
 	return sweep.Scenario{
-		Controller: sweep.Program{Command: append(command, flags...), Env: map[string]string{"RUN_PLATFORM": "sweep"}}.Run,
+		Controller: sweep.Program{Command: append(command, flags...), Env: map[string]string{"CONTROLLERTEST_RUN_MAIN": "true"}}.Run,
 		CRDs:       []string{"manifests/crd"},
 		Timeout:    40 * time.Second, // the longest backoff is 30 seconds
 	}

@@ -6,12 +6,14 @@
 //	byhand            the example that keeps client-go's informer, workqueue and leader election
 //	child             package child beside an unconditional apply, with random edits
 //	controller        the queue, its event handlers, and the detection of hot loops
-//	docs              the links of the docs, and the template for a new controller
+//	docs              the links of the docs
 //	explain           /debug/explain, the live page and the kubectl plugin
 //	faults            long tests of outages, silent watches and failovers
 //	informer          lists, watches, undecodable objects and read-your-writes
 //	install           manifests, the Helm chart, RBAC, alerts, the dashboard, the image, releases
 //	manager           the process: flags, leader election, probes and shards
+//	scaffold          the projects that cmd/scaffold creates, and the tutorial
+//	smoke             one test of each controller, for "make test"
 //	sweep             the sweeps of both controllers
 //	webapp            the WebApp controller
 //

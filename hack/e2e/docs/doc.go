@@ -1,3 +1,2 @@
-// Package docs checks the links in the documentation, and tests the guide for starting a new
-// controller.
+// Package docs checks the links in the documentation.
 package docs

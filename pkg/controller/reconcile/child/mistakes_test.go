@@ -33,7 +33,7 @@ func TestMistakesInTheSetupAreReportedAtFirstUse(t *testing.T) {
 		widget := &unstructured.Unstructured{Object: parseYAML(`{kind: Widget, metadata: {namespace: prod, name: a, uid: a}}`)}
 
 		_, applyErr := set.Apply(t.Context(), widget, corev1ac.Secret("x", "prod"))
-		for _, err := range []error{applyErr, ensurePassword(t.Context(), set, widget)} {
+		for _, err := range []error{applyErr, ensurePassword(t.Context(), set, widget, nil)} {
 			if !controller.IsTerminal(err) || !strings.Contains(err.Error(), want) {
 				t.Errorf("got error %v, want a terminal error with %q", err, want)
 			}

@@ -22,9 +22,9 @@ import (
 
 // docs/embed.md quotes these two functions.
 
-func ensurePassword(ctx context.Context, secrets *child.Set[*corev1.Secret], owner metav1.Object) error {
+func ensurePassword(ctx context.Context, secrets *child.Set[*corev1.Secret], owner metav1.Object, labels map[string]string) error {
 	_, err := secrets.Create(ctx, owner, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: owner.GetName() + "-password"},
+		ObjectMeta: metav1.ObjectMeta{Name: owner.GetName() + "-password", Labels: labels},
 		StringData: map[string]string{"password": rand.Text()},
 	})
 	return err
@@ -58,17 +58,17 @@ func TestRecipeGeneratesASecretOnce(t *testing.T) {
 		}
 		return secret
 	}
-	if err := ensurePassword(ctx, set, f.owner); err != nil {
+	if err := ensurePassword(ctx, set, f.owner, nil); err != nil {
 		t.Fatal(err)
 	}
 	first := live()
-	if err := ensurePassword(ctx, set, f.owner); err != nil {
+	if err := ensurePassword(ctx, set, f.owner, nil); err != nil {
 		t.Errorf("with a stale cache: got error %v, want none", err)
 	}
 	if err := cached.GetIndexer().Add(first); err != nil {
 		t.Fatal(err)
 	}
-	if err := ensurePassword(ctx, set, f.owner); err != nil {
+	if err := ensurePassword(ctx, set, f.owner, nil); err != nil {
 		t.Errorf("with a current cache: got error %v, want none", err)
 	}
 	if diff := cmp.Diff(first, live()); diff != "" {
@@ -82,7 +82,7 @@ func TestRecipeGeneratesASecretOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	successor := &metav1.ObjectMeta{Namespace: f.owner.Namespace, Name: f.owner.Name, UID: "successor", CreationTimestamp: metav1.Now()}
-	if err := ensurePassword(ctx, set, successor); err != nil {
+	if err := ensurePassword(ctx, set, successor, nil); err != nil {
 		t.Fatal(err)
 	}
 	if got := live(); !metav1.IsControlledBy(got, successor) || !cmp.Equal(got.Data, first.Data) {

@@ -1,0 +1,118 @@
+// Command scaffold creates the project for a new operator. The project has one kind, its
+// controller, tests, manifests and a Makefile:
+//
+//	scaffold -module github.com/acme/shop -group shop.acme.io -kind Website shop
+//
+// docs/embed.md explains the project and shows how to extend it.
+package main
+
+import (
+	"bytes"
+	"embed"
+	"flag"
+	"fmt"
+	"go/format"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"text/template"
+)
+
+// templates holds one template for each file of the project. Each name ends in ".tmpl", and "KIND"
+// in a name stands for the kind in lowercase.
+//
+//go:embed all:template
+var templates embed.FS
+
+func main() {
+	var p project
+	flag.StringVar(&p.Module, "module", "", "Go module of the project, such as github.com/acme/shop")
+	flag.StringVar(&p.Group, "group", "", "API group, such as shop.acme.io")
+	flag.StringVar(&p.Kind, "kind", "", "kind, such as Website")
+	flag.StringVar(&p.Plural, "plural", "", "plural of the kind, such as Mice (default: the regular English plural)")
+	flag.BoolVar(&p.ClusterScoped, "cluster-scoped", false, "make the kind cluster-scoped instead of namespaced")
+	flag.Usage = func() {
+		fmt.Fprintln(os.Stderr, "usage: scaffold -module MODULE -group GROUP -kind KIND [flags] DIRECTORY\n\n"+
+			"Creates an operator in a new or empty directory, and names the operator after the directory.")
+		flag.PrintDefaults()
+	}
+	flag.Parse()
+	if flag.NArg() != 1 {
+		flag.Usage()
+		os.Exit(2)
+	}
+	if err := create(p, flag.Arg(0)); err != nil {
+		fmt.Fprintln(os.Stderr, "scaffold:", err)
+		os.Exit(1)
+	}
+	fmt.Printf("Created %s. Run \"make test\" there to generate its code and to test it.\n", flag.Arg(0))
+}
+
+// create writes the project to dir. It validates all input before it writes the first file.
+func create(p project, dir string) error {
+	dir, err := resolveDirectory(dir)
+	if err != nil {
+		return fmt.Errorf("DIRECTORY: %w", err)
+	}
+	p.Name = filepath.Base(dir)
+	if p.Plural == "" {
+		p.Plural = regularPlural(p.Kind)
+	}
+	if err := p.validate(); err != nil {
+		return err
+	}
+	if p.Version, p.Replace, err = findSteadwatch(dir); err != nil {
+		return err
+	}
+	return fs.WalkDir(templates, "template", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		target := filepath.Join(dir, strings.NewReplacer("template", "", ".tmpl", "", "KIND", p.Singular()).Replace(name))
+		if entry.IsDir() {
+			return os.MkdirAll(target, 0o755)
+		}
+		content, err := render(name, p)
+		if err != nil {
+			return fmt.Errorf("render %s: %w", name, err)
+		}
+		return os.WriteFile(target, content, 0o644)
+	})
+}
+
+// resolveDirectory returns the absolute path of dir, without symbolic links. It
+// returns an error if the parent is missing, or if dir contains anything but a Git repository.
+func resolveDirectory(dir string) (string, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return "", err
+	}
+	entries, err := os.ReadDir(dir)
+	if os.IsNotExist(err) {
+		parent, err := filepath.EvalSymlinks(filepath.Dir(dir))
+		if err != nil {
+			return "", fmt.Errorf("%w: create the parent directory first", err)
+		}
+		return filepath.Join(parent, filepath.Base(dir)), nil
+	} else if err != nil {
+		return "", err
+	}
+	for _, entry := range entries {
+		if entry.Name() != ".git" {
+			return "", fmt.Errorf("%s contains %s: choose a new or empty directory", dir, entry.Name())
+		}
+	}
+	return filepath.EvalSymlinks(dir)
+}
+
+func render(name string, p project) ([]byte, error) {
+	var content bytes.Buffer
+	if err := template.Must(template.ParseFS(templates, name)).Execute(&content, p); err != nil {
+		return nil, err
+	}
+	if strings.HasSuffix(name, ".go.tmpl") {
+		return format.Source(content.Bytes()) // alignment and import order depend on the names
+	}
+	return content.Bytes(), nil
+}

@@ -1,0 +1,88 @@
+package main
+
+// hack/e2e/scaffold builds and tests the projects that this command creates.
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var shop = project{Module: "github.com/acme/shop", Group: "shop.acme.io", Kind: "Website"}
+
+func TestInvalidInputLeavesNothingBehind(t *testing.T) {
+	for argument, values := range map[string][]string{
+		"-module":   {"", "https://github.com/acme/shop", "acme/shop/", "../shop", "my shop"},
+		"-group":    {"", "shop", "Shop.acme.io", "shop.acme.io/v1", "shop.k8s.io", "1.5"},
+		"-kind":     {"", "website", "Web-Site", "Package", "Test", strings.Repeat("A", 41)},
+		"-plural":   {"web-sites", "map"},
+		"DIRECTORY": {"Shop", "web_shop", "shop-", "kube", "missing/shop"},
+	} {
+		for _, value := range values {
+			p, parent, dir := shop, t.TempDir(), "shop"
+			fields := map[string]*string{
+				"-module": &p.Module, "-group": &p.Group, "-kind": &p.Kind, "-plural": &p.Plural, "DIRECTORY": &dir,
+			}
+			*fields[argument] = value
+			if err := create(p, filepath.Join(parent, dir)); err == nil || !strings.HasPrefix(err.Error(), argument+": ") {
+				t.Errorf("%s %q: got error %v, want an error that names the argument", argument, value, err)
+			}
+			if files, err := os.ReadDir(parent); err != nil || len(files) > 0 {
+				t.Errorf("%s %q: got the files %v and error %v, want neither", argument, value, files, err)
+			}
+		}
+	}
+}
+
+func TestExistingDirectoryMustBeEmpty(t *testing.T) {
+	dir := t.TempDir() + "/shop"
+	must(t, os.MkdirAll(dir+"/.git", 0o700))
+	must(t, create(shop, dir))
+	must(t, os.WriteFile(dir+"/main.go", []byte("edited"), 0o600))
+	if err := create(shop, dir); err == nil || read(t, dir+"/main.go") != "edited" {
+		t.Errorf("got error %v for an existing project, want an error and unchanged files", err)
+	}
+}
+
+func TestCloneIsReplacedWithARelativePath(t *testing.T) {
+	dir := t.TempDir() + "/shop"
+	must(t, create(shop, dir))
+	match := regexp.MustCompile(`=> "(\.\./.*)"`).FindStringSubmatch(read(t, dir+"/go.mod"))
+	if match == nil || read(t, dir+"/"+match[1]+"/go.mod") != read(t, "../../go.mod") {
+		t.Errorf("got the replacement %q, want the relative path of this repository", match)
+	}
+}
+
+func TestRegularPlural(t *testing.T) {
+	for kind, want := range map[string]string{"Website": "Websites", "Policy": "Policies", "Gateway": "Gateways", "Mesh": "Meshes"} {
+		if got := regularPlural(kind); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+// A project cannot use hack/tools, because a download of Steadwatch omits that directory.
+func TestTemplatePinsOurGenerators(t *testing.T) {
+	for _, module := range []string{"code-generator", "controller-tools"} {
+		version := regexp.MustCompile(module + ` (v\S+)`).FindStringSubmatch(read(t, "../../hack/tools/go.mod"))[1]
+		if !strings.Contains(read(t, "template/Makefile.tmpl"), module+"/"+version) {
+			t.Errorf("got another version of %s in the template's Makefile, want %s", module, version)
+		}
+	}
+}
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	content, err := os.ReadFile(file)
+	must(t, err)
+	return string(content)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+// project holds the values that the templates refer to.
+type project struct {
+	Name                        string // names the program, its namespace and its roles
+	Module, Group, Kind, Plural string
+	ClusterScoped               bool
+
+	Version string // the version of Steadwatch that go.mod requires
+	Replace string // the relative path of a clone of Steadwatch, or "" for a released version
+}
+
+// Singular returns the kind in lowercase, such as "website".
+func (p project) Singular() string { return strings.ToLower(p.Kind) }
+
+// Resource returns the name of the API resource, such as "websites".
+func (p project) Resource() string { return strings.ToLower(p.Plural) }
+
+// GoPlural returns the name of the generated method that returns a client, such as "Websites".
+func (p project) GoPlural() string { return camelCase(p.Plural) }
+
+// GoGroup returns the name of the API group in the generated clientset, such as "Shop".
+func (p project) GoGroup() string { return camelCase(p.Name) }
+
+func camelCase(name string) (result string) {
+	for word := range strings.SplitSeq(name, "-") {
+		result += strings.ToUpper(word[:1]) + word[1:]
+	}
+	return result
+}
+
+func regularPlural(kind string) string {
+	switch {
+	case matches(`(?i).*(s|x|z|ch|sh)`, kind):
+		return kind + "es"
+	case matches(`.*[^aeiou]y`, kind):
+		return strings.TrimSuffix(kind, "y") + "ies"
+	}
+	return kind + "s"
+}
+
+// reservedKinds lists the kinds, in lowercase, that would break the project. The first line holds
+// names that are taken, and the second line holds words that are not strings in YAML. The remaining
+// words would exclude a generated file from the build, as in fake_test.go.
+var reservedKinds = strings.Fields(`
+	doc resource watchevent createoptions deleteoptions getoptions listoptions patchoptions updateoptions
+	on off yes no true false null
+	test aix android darwin dragonfly freebsd hurd illumos ios js linux nacl netbsd openbsd plan9 solaris wasip1 windows zos
+	amd64 arm arm64 loong64 mips mips64 ppc ppc64 riscv riscv64 s390 s390x sparc wasm`)
+
+// validate returns an error for the first invalid value. The limits on length leave room for the
+// suffixes that the templates add, because most names in Kubernetes end at 63 characters.
+func (p project) validate() error {
+	const pathElement = `\w+([-.~]+\w+)*`
+	switch {
+	case !matches(pathElement+`(/`+pathElement+`)*`, p.Module) || p.Module == "github.com/steadwatch/steadwatch":
+		return fmt.Errorf("-module: got %q, want a module path of your own, such as github.com/acme/shop", p.Module)
+	case len(validation.IsDNS1123Subdomain(p.Group)) > 0 || !matches(`.+\.[a-z].*`, p.Group) || len(p.Group) > 200:
+		return fmt.Errorf("-group: got %q, want a lowercase domain such as shop.acme.io", p.Group)
+	case matches(`(.*\.)?(k8s|kubernetes)\.io`, p.Group):
+		return fmt.Errorf("-group: %s is reserved for Kubernetes: use a domain of your own", p.Group)
+	case !matches(`[A-Z][A-Za-z0-9]{1,39}`, p.Kind):
+		return fmt.Errorf("-kind: got %q, want 2 to 40 letters and digits that start with a capital letter, such as Website", p.Kind)
+	case token.IsKeyword(p.Singular()) || slices.Contains(reservedKinds, p.Singular()):
+		return fmt.Errorf("-kind: the generated code for %[1]s would not work: choose a longer name, such as My%[1]s", p.Kind)
+	case !matches(`[A-Za-z][A-Za-z0-9]{1,49}`, p.Plural) || token.IsKeyword(p.Resource()):
+		return fmt.Errorf("-plural: got %q, want 2 to 50 letters and digits that are not a keyword of Go, such as Mice", p.Plural)
+	case !matches(`[a-z](-?[a-z0-9])*`, p.Name) || len(p.Name) > 40:
+		return fmt.Errorf("DIRECTORY: got the name %q, want up to 40 lowercase letters, digits and hyphens, such as web-shop", p.Name)
+	case p.Name == "kube" || p.Name == "steadwatch":
+		return fmt.Errorf("DIRECTORY: the operator would take over the namespace %s-system: choose another name", p.Name)
+	}
+	return nil
+}
+
+// matches reports whether the regular expression matches the whole text.
+func matches(expression, text string) bool {
+	return regexp.MustCompile(`^(` + expression + `)$`).MatchString(text)
+}
+
+// findSteadwatch returns the version of Steadwatch that this command was built from. If the command
+// was built in a clone, findSteadwatch also returns the path of the clone, relative to dir.
+func findSteadwatch(dir string) (version, clone string, err error) {
+	// Only a module that the go command has downloaded has a checksum.
+	if build, ok := debug.ReadBuildInfo(); ok && build.Main.Sum != "" {
+		return build.Main.Version, "", nil
+	}
+	_, thisFile, _, _ := runtime.Caller(0)
+	clone, err = filepath.EvalSymlinks(filepath.Join(thisFile, "..", "..", ".."))
+	if errors.Is(err, os.ErrNotExist) {
+		return "", "", errors.New(`cannot find the clone of Steadwatch: use "go run ./cmd/scaffold" in the clone, without -trimpath`)
+	}
+	if err == nil {
+		clone, err = filepath.Rel(dir, clone)
+	}
+	return "v0.0.0", clone, err
+}
