@@ -2,7 +2,6 @@ package sweep
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -21,7 +20,7 @@ func newBaseline(runs []*result, steps int, ignore compare.IgnoreList) (*baselin
 	first := runs[0]
 	b := &baseline{commonRequests: findCommonRequests(runs), secrets: first.secrets}
 	if len(b.writes) == 0 {
-		return nil, first.errorWithTrace(errors.New("the controller did not write anything in any step"))
+		return nil, first.errorWithTrace("the controller did not write anything in any step")
 	}
 	outcomes := make([][]compare.Outcome, len(runs))
 	for i, r := range runs {
@@ -32,7 +31,7 @@ func newBaseline(runs []*result, steps int, ignore compare.IgnoreList) (*baselin
 	var err error
 	if b.Baseline, err = compare.NewBaseline(outcomes, ignore); err != nil {
 		// The error contains names but no values, so it needs no redaction.
-		return nil, errors.New(err.Error() + "\n" + first.describeTrace())
+		return nil, first.errorWithTrace(err.Error())
 	}
 	return b, nil
 }

@@ -92,15 +92,17 @@ func (r *result) describeTrace() string {
 // indent returns the given lines as a block that can be appended to a heading.
 func indent(lines []string) string { return "\n  " + strings.Join(lines, "\n  ") }
 
-// errorWithTrace returns an error that contains the text of err, followed by the trace of the run.
-// Secret data is redacted.
-func (r *result) errorWithTrace(err error) error {
-	return errors.New(strings.TrimSpace(newRedactor(r.secrets)(err.Error()) + "\n" + r.describeTrace()))
+// errorWithTrace returns an error that contains the message, followed by the trace of the run. The
+// message must not contain Secret data.
+func (r *result) errorWithTrace(message string) error {
+	if r.log == "" {
+		message += " (-v shows the controller's log)"
+	}
+	return errors.New(strings.TrimSpace(message + "\n" + r.describeTrace()))
 }
 
 // findingsError returns an error for a run that was expected to pass but failed. The error contains
 // the given problem, the last finding and the trace.
 func (r *result) findingsError(problem string) error {
-	last := r.describe(r.findings)[len(r.findings)-1]
-	return errors.New(problem + ": " + last + "\n" + r.describeTrace())
+	return r.errorWithTrace(problem + ": " + r.describe(r.findings)[len(r.findings)-1])
 }

@@ -48,7 +48,7 @@ func (r *runner) execute(ctx context.Context, f fault, body func(*checker) error
 		res.log = redact(strings.TrimSpace(c.log.String()))
 	}
 	if err != nil {
-		return nil, res.errorWithTrace(err)
+		return nil, res.errorWithTrace(redact(err.Error()))
 	}
 	return res, nil
 }
