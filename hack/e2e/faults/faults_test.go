@@ -140,8 +140,10 @@ func (r *trial) measure(injected fault) {
 	time.Sleep(time.Minute + 2*time.Second)
 	injected.begin(r)
 	running.Wait()
+	// The remaining changes had not reached the Deployment when the observation ended.
+	end, _ := ctx.Deadline()
 	for _, since := range r.changes {
-		r.waits = append(r.waits, time.Since(since)) // these never reached the Deployment
+		r.waits = append(r.waits, end.Sub(since))
 	}
 }
 

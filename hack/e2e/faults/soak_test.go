@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"slices"
 	"sync"
 	"testing"
@@ -161,6 +162,8 @@ func profileTotal(f *e2e.Fixture, p *e2e.Process, name, sampleType string) int {
 		}
 		index, err := parsed.SampleIndexByName(sampleType)
 		f.Must(err)
+		// Leave out the profiler. It needs megabytes, and more with each call stack that it has seen.
+		parsed.FilterSamplesByName(nil, regexp.MustCompile(`^runtime/pprof\.`), nil, nil)
 		total := 0
 		for _, sample := range parsed.Sample {
 			total += int(sample.Value[index])
