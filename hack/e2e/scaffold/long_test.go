@@ -33,7 +33,7 @@ func TestProjectWithKindNamedLikeItsChild(t *testing.T) {
 	}
 
 	t.Log("The project's tests find a missing permission.")
-	replaceInFile(t, dir+"/manifests/base/roles.yaml", "- apps\n", "- other\n")
+	replaceInFile(t, dir+"/manifests/base/roles.yaml", "apiGroups:\n  - apps\n", "apiGroups:\n  - other\n")
 	output, _ = e2e.Shell(t, dir, "go test -vet=off -run BecomesReady").CombinedOutput()
 	if err := e2e.Contains(string(output), "the program lacks a permission"); err != nil {
 		t.Error(err)
