@@ -162,7 +162,8 @@ func profileTotal(f *e2e.Fixture, p *e2e.Process, name, sampleType string) int {
 		}
 		index, err := parsed.SampleIndexByName(sampleType)
 		f.Must(err)
-		// Leave out the profiler. It needs megabytes, and more with each call stack that it has seen.
+		// Ignore the profiler's own samples. The memory that the profiler uses grows with the number
+		// of recorded call stacks, which would look like a leak in the controller.
 		parsed.FilterSamplesByName(nil, regexp.MustCompile(`^runtime/pprof\.`), nil, nil)
 		total := 0
 		for _, sample := range parsed.Sample {
