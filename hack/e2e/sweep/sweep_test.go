@@ -7,8 +7,10 @@ package sweep
 // defines the conditions that must hold throughout a run.
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -106,12 +108,49 @@ func routeScenarios() map[string]sweepSteps {
 func newSweep(t *testing.T) sweep.Scenario {
 	control := controlplane.ForTest(t, controlplane.Config{Full: true, CRDs: append(e2e.GatewayCRDs(t), "../../../manifests/crd")})
 	e2e.CreateGateway(t, control, "public") // for its GatewayClass; each run has a Gateway of its own
-	program := sweep.Program{Command: []string{
-		e2e.ControllerBinary(t), "--namespaces=$NAMESPACE", "--leader-election-namespace=$NAMESPACE", "--tls-secrets",
+	const timeout = 40 * time.Second        // the longest backoff is 30 seconds
+	return sweep.Scenario{ControlPlane: control, Controller: run(e2e.ControllerBinary(t)), Invariant: checkInvariants, Timeout: timeout}
+}
+
+// run returns a Controller that runs the given build of cmd/controller.
+func run(binary string) sweep.Controller {
+	return sweep.Program{Command: []string{
+		binary, "--namespaces=$NAMESPACE", "--leader-election-namespace=$NAMESPACE", "--tls-secrets",
 		"--default-gateway=$NAMESPACE/public", "--health-probe-bind-address=", "--metrics-bind-address=", "--debug-bind-address=",
-	}}
-	const timeout = 40 * time.Second // the longest backoff is 30 seconds
-	return sweep.Scenario{ControlPlane: control, Controller: program.Run, Invariant: checkInvariants, Timeout: timeout}
+	}}.Run
+}
+
+var previous = flag.String("previous", "", "the build of cmd/controller that TestUpgrade starts with (default: the current build)")
+
+// The previous version writes the children of two WebApps, and one WebApp orphans its children. The
+// current version must roll out nothing, and must then update, adopt and delete these children.
+func TestUpgrade(t *testing.T) {
+	app := func(name, fields string) string {
+		return "{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, metadata: {name: " + name + "}, " + fields + "}"
+	}
+	apply := func(name, image string) sweep.Step {
+		spec := `spec: {image: "` + image + `", replicas: 1, configRef: web, template: {spec: {containers: [{name: a, args: [a]}]}}}`
+		return sweep.Step{Apply: app(name, spec), Want: app(name, wantReady)}
+	}
+	before := sweepSteps{
+		{Apply: "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {a: b}}"},
+		apply("web", "web:1"),
+		apply("orphaned", "web:1"),
+		{Delete: app("orphaned", ""), Propagation: metav1.DeletePropagationOrphan, Gone: app("orphaned", "")},
+	}
+	after := sweepSteps{apply("web", "web:2"), apply("orphaned", "web:2"), {Delete: app("web", "")}}
+	report, err := sweep.Run(t.Context(), sweep.Scenario{
+		CRDs:       []string{"../../../manifests/crd"},
+		Controller: run(e2e.ControllerBinary(t)),
+		Steps:      slices.Concat(before, after),
+		Upgrade:    &sweep.Upgrade{Previous: run(cmp.Or(*previous, e2e.ControllerBinary(t))), AfterStep: len(before)},
+	}, sweep.Options{Only: regexp.MustCompile("upgrade")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if t.Log(report); len(report.Causes) > 0 {
+		t.Error("the upgrade has findings")
+	}
 }
 
 func TestSweep(t *testing.T) {
@@ -204,7 +243,7 @@ func dropFinalizerBeforeDeployment(r *http.Request, next http.RoundTripper) (*ht
 	}
 	deployment.Body.Close()
 	if deployment.StatusCode == http.StatusNotFound {
-		r.Body, r.GetBody, r.ContentLength = io.NopCloser(strings.NewReader("{}")), nil, 2
+		r.Body, r.GetBody, r.ContentLength = io.NopCloser(strings.NewReader("[]")), nil, 2
 	}
 	return next.RoundTrip(r)
 }

@@ -7,24 +7,28 @@
 //	// When app is being deleted, after you have cleaned up:
 //	err = finalizer.Remove(ctx, client, app, "example.com/dns")
 //
-// Both functions send a merge patch, so they need the RBAC verb patch. The patch contains only
-// metadata, so it also works for objects that a Transform has modified or that cannot be decoded.
-// The patch includes the object's resourceVersion. If another controller has just added a
-// finalizer, the patch fails with a Conflict instead of dropping that finalizer.
+// Both functions send a JSON patch, so they need the RBAC verb patch. The patch contains only
+// metadata, so it also works for objects that cannot be decoded. It fails with a Conflict unless
+// the stored object has the same resourceVersion and finalizers as the caller's copy. The patch
+// therefore never drops the finalizer of another controller.
 //
 // # Limits
 //
 // An object that no longer matches the selector of its informer is not reconciled again, so its
 // finalizer is never removed. Add finalizers only to objects that always match the selector.
+//
+// The informer's Transform must keep all finalizers. informer.Identity drops them.
 package finalizer
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -62,10 +66,29 @@ func Remove[T informer.Type](ctx context.Context, client Client[T], o metav1.Obj
 	return err
 }
 
-// set replaces the finalizers of o with a merge patch. The patch includes the resourceVersion of o,
-// so it fails with a Conflict if o is stale.
+// set replaces the finalizers of o. It returns a Conflict if o is stale, or if o lacks some of the
+// stored finalizers.
 func set[T any](ctx context.Context, client Client[T], o metav1.Object, finalizers []string) (T, error) {
-	metadata := map[string]any{"resourceVersion": o.GetResourceVersion(), "finalizers": finalizers}
-	patch, _ := json.Marshal(map[string]any{"metadata": metadata}) // cannot fail: only strings
-	return client.Patch(ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{})
+	var expected []string // null matches a missing field
+	if len(o.GetFinalizers()) > 0 {
+		expected = o.GetFinalizers()
+	}
+	patch, _ := json.Marshal([]map[string]any{ // cannot fail: only strings
+		{"op": "test", "path": "/metadata/finalizers", "value": expected},
+		{"op": "add", "path": "/metadata/finalizers", "value": finalizers},
+		{"op": "add", "path": "/metadata/resourceVersion", "value": o.GetResourceVersion()},
+	})
+	patched, err := client.Patch(ctx, o.GetName(), types.JSONPatchType, patch, metav1.PatchOptions{})
+	if isFailedTest(err) {
+		err = apierrors.NewConflict(schema.GroupResource{Resource: "object"}, o.GetName(),
+			errors.New("its finalizers have changed, or the informer's Transform has dropped them"))
+	}
+	return patched, err
+}
+
+// isFailedTest reports whether err means that the test operation of a JSON patch has failed. The
+// API server responds with Invalid. Unlike a validation error, the response names no object.
+func isFailedTest(err error) bool {
+	status, ok := errors.AsType[*apierrors.StatusError](err)
+	return ok && apierrors.IsInvalid(err) && status.ErrStatus.Details != nil && status.ErrStatus.Details.Name == ""
 }

@@ -40,9 +40,10 @@ func newNode(finalizers []string) *corev1.Node {
 	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker", ResourceVersion: "7", Finalizers: slices.Clone(finalizers)}}
 }
 
-// patchTo returns the one patch that sets the finalizers of newNode, on condition that it has not changed.
-func patchTo(finalizers string) []string {
-	return []string{`worker application/merge-patch+json {"metadata":{"finalizers":` + finalizers + `,"resourceVersion":"7"}}`}
+// patch returns the one patch that changes the finalizers of newNode, on condition that it has not changed.
+func patch(from, to string) []string {
+	return []string{`worker application/json-patch+json [{"op":"test","path":"/metadata/finalizers","value":` + from + `},` +
+		`{"op":"add","path":"/metadata/finalizers","value":` + to + `},{"op":"add","path":"/metadata/resourceVersion","value":"7"}]`}
 }
 
 func TestAddPatchesOnlyIfTheFinalizerIsMissing(t *testing.T) {
@@ -52,11 +53,11 @@ func TestAddPatchesOnlyIfTheFinalizerIsMissing(t *testing.T) {
 		wantPatches []string
 		wantVersion string
 	}{
-		"the first finalizer": {wantPatches: patchTo(`["ours"]`), wantVersion: "8"},
-		"others are kept":     {finalizers: []string{"theirs"}, wantPatches: patchTo(`["theirs","ours"]`), wantVersion: "8"},
+		"the first finalizer": {wantPatches: patch(`null`, `["ours"]`), wantVersion: "8"},
+		"others are kept":     {finalizers: []string{"theirs"}, wantPatches: patch(`["theirs"]`, `["theirs","ours"]`), wantVersion: "8"},
 		"already present":     {finalizers: []string{"ours"}, wantVersion: "7"},
-		"stale object":        {response: errConflict, wantPatches: patchTo(`["ours"]`)},
-		"deleted object":      {response: errNotFound, wantPatches: patchTo(`["ours"]`)},
+		"stale object":        {response: errConflict, wantPatches: patch(`null`, `["ours"]`)},
+		"deleted object":      {response: errNotFound, wantPatches: patch(`null`, `["ours"]`)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, cached := &recordingClient{err: test.response}, newNode(test.finalizers)
@@ -87,12 +88,12 @@ func TestRemovePatchesOnlyIfTheFinalizerIsPresent(t *testing.T) {
 		wantPatches []string
 		wantErr     error
 	}{
-		"the last finalizer":   {finalizers: onlyOurs, wantPatches: patchTo(`[]`)},
-		"others are kept":      {finalizers: []string{"ours", "theirs"}, wantPatches: patchTo(`["theirs"]`)},
+		"the last finalizer":   {finalizers: onlyOurs, wantPatches: patch(`["ours"]`, `[]`)},
+		"others are kept":      {finalizers: []string{"ours", "theirs"}, wantPatches: patch(`["ours","theirs"]`, `["theirs"]`)},
 		"already absent":       {finalizers: []string{"theirs"}},
-		"stale object":         {finalizers: onlyOurs, response: errConflict, wantPatches: patchTo(`[]`), wantErr: errConflict},
-		"deleted object":       {finalizers: onlyOurs, response: errNotFound, wantPatches: patchTo(`[]`)},
-		"undecodable response": {finalizers: onlyOurs, response: &informer.UndecodableError{}, wantPatches: patchTo(`[]`)},
+		"stale object":         {finalizers: onlyOurs, response: errConflict, wantPatches: patch(`["ours"]`, `[]`), wantErr: errConflict},
+		"deleted object":       {finalizers: onlyOurs, response: errNotFound, wantPatches: patch(`["ours"]`, `[]`)},
+		"undecodable response": {finalizers: onlyOurs, response: &informer.UndecodableError{}, wantPatches: patch(`["ours"]`, `[]`)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, cached := &recordingClient{err: test.response}, newNode(test.finalizers)
