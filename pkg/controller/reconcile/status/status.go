@@ -32,6 +32,12 @@
 //	// +kubebuilder:default={"observedGeneration":-1}
 //	Status FooStatus `json:"status,omitempty"`
 //
+// Update recognizes a built-in kind by client-go's Go type, or by the API group of an unstructured
+// object. Do not pass it another Go type for a built-in kind, such as a CustomResourceDefinition.
+//
+// If a Transform drops labels or annotations, Update leaves them unchanged. However, older API
+// servers, such as 1.34, then forget their field managers, so that a later apply cannot remove them.
+//
 // Set sanitizes and truncates only the messages of conditions. Call [Sanitize] yourself for
 // untrusted text in other status fields.
 package status

@@ -1,17 +1,23 @@
 package status_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
+	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 // widgetCRD has the status subresource only in version v1.
@@ -78,5 +84,47 @@ func TestUpdateNamesMistakes(t *testing.T) {
 				t.Errorf("got the phase %q, want %q", got, test.wantPhase)
 			}
 		})
+	}
+}
+
+func TestBuiltInKindsAreRefused(t *testing.T) {
+	control, ctx, events := controlplane.ForTest(t, controlplane.Config{}), t.Context(), &record.FakeRecorder{}
+	err := control.Apply(ctx, []byte(`
+{apiVersion: v1, kind: Node, metadata: {name: x, labels: {zone: a}, annotations: {note: b}}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: x, namespace: default},
+ spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: a, image: a}]}}}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	kube, resource := kubernetes.NewForConfigOrDie(control.Config()), appsv1.SchemeGroupVersion.WithResource("deployments")
+	nodes, deployments := kube.CoreV1().Nodes(), kube.AppsV1().Deployments("default")
+	untypedDeployments := dynamic.NewForConfigOrDie(control.Config()).Resource(resource).Namespace("default")
+	get := func() (*corev1.Node, *appsv1.Deployment, *unstructured.Unstructured) {
+		node, nodeErr := nodes.Get(ctx, "x", metav1.GetOptions{})
+		deployment, deploymentErr := deployments.Get(ctx, "x", metav1.GetOptions{})
+		untyped, untypedErr := untypedDeployments.Get(ctx, "x", metav1.GetOptions{})
+		if err := errors.Join(nodeErr, deploymentErr, untypedErr); err != nil {
+			t.Fatal(err)
+		}
+		return node, deployment, untyped
+	}
+	node, deployment, untyped := get()
+	trimmed, undecodable := &corev1.Node{ObjectMeta: informer.Identity(node)}, &informer.UndecodableError{}
+	undecodable.ObjectMeta = deployment.ObjectMeta
+
+	for name, err := range map[string]error{
+		"a trimmed Node": status.Update(ctx, nodes, events, trimmed, func(n *corev1.Node) { n.Status.NodeInfo.BootID = "1" }),
+		"a Deployment":   status.Update(ctx, deployments, events, deployment, func(*appsv1.Deployment) {}),
+		"unstructured":   status.Update(ctx, untypedDeployments, events, untyped, func(*unstructured.Unstructured) {}),
+		"undecodable":    status.ReportUndecodable(ctx, resource.GroupResource(), deployments, events, undecodable),
+	} {
+		if err == nil || !strings.Contains(err.Error(), "belongs to Kubernetes") {
+			t.Errorf("%s: got error %v, want a refusal", name, err)
+		}
+	}
+	nodeAfter, deploymentAfter, _ := get()
+	if diff := cmp.Diff(node, nodeAfter) + cmp.Diff(deployment, deploymentAfter); diff != "" {
+		t.Errorf("the objects have changed (-before +after):\n%s", diff)
 	}
 }
