@@ -148,6 +148,8 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case s.rejected != nil && s.rejected(parsed):
 		return failure(http.StatusForbidden, metav1.StatusReasonForbidden)
+	case r.Method == http.MethodPatch:
+		return failure(http.StatusMethodNotAllowed, metav1.StatusReasonMethodNotAllowed)
 	case r.Method != http.MethodGet:
 		return s.write(parsed, r.Body)
 	case parsed.isWatch:
