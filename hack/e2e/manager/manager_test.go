@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -118,4 +120,26 @@ func TestManagerExtensions(t *testing.T) {
 	leases, err := f.Kube.CoordinationV1().Leases(f.Namespace).List(t.Context(), metav1.ListOptions{})
 	f.Must(err)
 	f.Check("Leases", e2e.Equal(len(leases.Items), 0))
+}
+
+func TestResponsesAreLimitedButWatchesAreNot(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	const count = 10
+	f.CreateConfigMaps(count, strings.Repeat("x", 1_000_000))
+	m, err := manager.New(f.ManagerOptions())
+	f.Must(err)
+	client := kubernetes.NewForConfigOrDie(m.Config).CoreV1().ConfigMaps(f.Namespace)
+
+	_, err = client.List(t.Context(), metav1.ListOptions{})
+	f.Check("the whole list", e2e.Contains(fmt.Sprint(err), "the response exceeds 8388608 bytes: set ListOptions.Limit"))
+	_, err = client.List(t.Context(), metav1.ListOptions{Limit: count / 2})
+	f.Check("a page", err)
+
+	w, err := client.Watch(t.Context(), metav1.ListOptions{})
+	f.Must(err)
+	defer w.Stop()
+	for range count {
+		f.Check("the type of a watch event", e2e.Equal((<-w.ResultChan()).Type, watch.Added))
+	}
 }

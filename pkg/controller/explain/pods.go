@@ -8,7 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/kubernetes"
-	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/podstatus"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
@@ -26,13 +26,13 @@ func queryPods(ctx context.Context, kube kubernetes.Interface, live *unstructure
 	if selector == "" {
 		return diagnosis{}, nil
 	}
-	pods := kube.CoreV1().Pods(live.GetNamespace())
+	client := kube.CoreV1().RESTClient()
 	if v != converged {
-		if d, err = findUnreadyPod(ctx, pods, selector); err != nil {
+		if d, err = findUnreadyPod(ctx, client, live.GetNamespace(), selector); err != nil {
 			return diagnosis{}, err
 		}
 	}
-	disruptions, err := podstatus.Disruptions(ctx, pods, selector)
+	disruptions, err := podstatus.Disruptions(ctx, client, live.GetNamespace(), selector)
 	if len(disruptions) > 0 {
 		d.Steps = append(d.Steps, step{markWarning, "disrupted", describeDisruptions(disruptions)})
 		d.Do = cmp.Or(d.Do, disruptions[0].Command)
@@ -46,8 +46,8 @@ func queryPods(ctx context.Context, kube kubernetes.Interface, live *unstructure
 // verdict from the object's status.
 //
 // The container runtime's message can be long, so it appears only in Steps and not in the cause.
-func findUnreadyPod(ctx context.Context, pods coreclient.PodInterface, selector string) (diagnosis, error) {
-	problems, err := podstatus.Problems(ctx, pods, selector)
+func findUnreadyPod(ctx context.Context, client rest.Interface, namespace, selector string) (diagnosis, error) {
+	problems, err := podstatus.Problems(ctx, client, namespace, selector)
 	if len(problems) == 0 {
 		return diagnosis{}, err
 	}

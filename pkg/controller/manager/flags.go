@@ -24,6 +24,8 @@ func (o *Options) bindClusterFlags(flags *flag.FlagSet) {
 	flags.StringVar(&o.Kubeconfig, "kubeconfig", "",
 		"path to a kubeconfig file (default: $KUBECONFIG, ~/.kube/config or the pod's service account)")
 	flags.Float64Var(&o.QPS, "kube-api-qps", 0, "maximum requests per second to the API server (default: no limit)")
+	flags.Int64Var(&o.MaxResponseBytes, "max-response-bytes", o.MaxResponseBytes,
+		"maximum size of a response from the API server; watches and the manager's informers are not limited")
 	flags.Func("namespaces", "comma-separated namespaces to watch (default: all)", func(list string) error {
 		o.Namespaces = strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 		return nil

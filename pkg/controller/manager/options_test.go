@@ -20,6 +20,7 @@ func TestDefaultOptions(t *testing.T) {
 		Name:                 "test",
 		Version:              "dev",
 		HandleSignals:        true,
+		MaxResponseBytes:     8 << 20,
 		LeaseDuration:        15 * time.Second,
 		CanaryInterval:       time.Minute,
 		CanaryUnhealthyAfter: 5 * time.Minute,

@@ -39,6 +39,8 @@ func (o *Options) Validate() error {
 		// A Lease stores its duration in whole seconds.
 		return fmt.Errorf("--leader-elect-lease-duration=%s: want whole seconds, and at least %s",
 			o.LeaseDuration, election.MinLeaseDuration)
+	case o.MaxResponseBytes <= 0:
+		return errors.New("--max-response-bytes: want more than 0")
 	case o.ShutdownTimeout <= 0:
 		return errors.New("--shutdown-timeout: want more than 0")
 	case !o.DisableCanary && (o.CanaryInterval <= 0 || o.CanaryUnhealthyAfter < 2*o.CanaryInterval):

@@ -81,7 +81,7 @@ func waitsForPods(d *appsv1.Deployment) bool {
 func (c *Controller) findCause(ctx context.Context, app *v1alpha1.WebApp, previous string) string {
 	ctx, cancel := context.WithTimeout(ctx, podListTimeout)
 	defer cancel()
-	problems, err := podstatus.Problems(ctx, c.kube.CoreV1().Pods(app.Namespace), selector(app.Name).String())
+	problems, err := podstatus.Problems(ctx, c.kube.CoreV1().RESTClient(), app.Namespace, selector(app.Name).String())
 	if err != nil {
 		// Do not fail the reconcile, because the status is still correct without a cause.
 		klog.FromContext(ctx).Error(err, "Cannot find out why pods are not ready")

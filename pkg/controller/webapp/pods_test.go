@@ -1,8 +1,12 @@
 package webapp
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -14,7 +18,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	kubefake "k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
@@ -22,6 +27,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/fake"
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 // Statuses of a Deployment at generation 1 that wants one pod.
@@ -55,17 +61,18 @@ func newPodFixture(t *testing.T) *podFixture {
 	return f
 }
 
+func (f *podFixture) listPods(*http.Request) (*http.Response, error) {
+	f.lists = append(f.lists, time.Now())
+	if f.listErr != nil {
+		return nil, f.listErr
+	}
+	body, err := json.Marshal(corev1.PodList{Items: f.pods})
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, err
+}
+
 func (f *podFixture) start() {
-	kube, client := &kubefake.Clientset{}, &fake.Clientset{}
-	kube.AddReactor("list", "pods", func(action clienttesting.Action) (bool, runtime.Object, error) {
-		f.lists = append(f.lists, time.Now())
-		name, _ := action.(clienttesting.ListAction).GetListRestrictions().Labels.RequiresExactMatch(webAppLabel)
-		list := (&corev1.PodList{Items: f.pods}).DeepCopy()
-		for i := range list.Items {
-			list.Items[i].Labels = selector(name)
-		}
-		return true, list, f.listErr
-	})
+	kube := kubernetes.NewForConfigOrDie(&rest.Config{QPS: -1, Transport: roundtrip.Func(f.listPods)})
+	client := &fake.Clientset{}
 	client.AddReactor("update", "webapps", func(action clienttesting.Action) (bool, runtime.Object, error) {
 		app := action.(clienttesting.UpdateAction).GetObject().(*v1alpha1.WebApp)
 		f.apps[app.Name] = app

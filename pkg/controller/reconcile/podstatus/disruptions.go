@@ -9,7 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
 )
 
 // Disruptions returns the evictions and container restarts of the last 10 minutes for the pods that
@@ -17,14 +17,15 @@ import (
 // again. [Problems] does not report these disruptions, so a workload that is Ready between two of
 // them would otherwise look healthy.
 //
-// Disruptions sends one list request, and returns an error only if that request fails.
-func Disruptions(ctx context.Context, client coreclient.PodInterface, selector string) ([]Problem, error) {
-	list, err := client.List(ctx, metav1.ListOptions{LabelSelector: selector, Limit: maxPods})
+// Disruptions sends one list request, and returns an error only if that request fails. client
+// is the RESTClient of a clientset's CoreV1.
+func Disruptions(ctx context.Context, client rest.Interface, namespace, selector string) ([]Problem, error) {
+	pods, err := listPods(ctx, client, namespace, metav1.ListOptions{LabelSelector: selector})
 	if err != nil {
-		return nil, fmt.Errorf("list pods: %w", err)
+		return nil, err
 	}
 	var all []Problem
-	for _, pod := range list.Items {
+	for _, pod := range pods {
 		if p, found := findEviction(&pod); found {
 			all = append(all, p)
 		} else if pod.DeletionTimestamp == nil {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/kubernetes/fake"
 	"sigs.k8s.io/yaml"
 )
 
@@ -63,7 +62,7 @@ func TestDisruptionsAreRecentRestartsAndEvictions(t *testing.T) {
 			}
 			pod.Namespace, pod.Name = "prod", "web-1"
 
-			disruptions, err := Disruptions(t.Context(), fake.NewSimpleClientset(&pod).CoreV1().Pods("prod"), "")
+			disruptions, err := Disruptions(t.Context(), serve(encode(t, pod)), "prod", "")
 			if err != nil {
 				t.Fatal(err)
 			}

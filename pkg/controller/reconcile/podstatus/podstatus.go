@@ -2,7 +2,7 @@
 // disrupted. The results are meant for the message of a condition, or for the reports of package
 // explain:
 //
-//	problems, err := podstatus.Problems(ctx, kube.CoreV1().Pods(namespace), "app=web")
+//	problems, err := podstatus.Problems(ctx, kube.CoreV1().RESTClient(), namespace, "app=web")
 //	if err == nil && len(problems) > 0 {
 //		message = status.Sanitize(problems[0].String())
 //	}
@@ -12,7 +12,8 @@
 //   - The package reads only pods, not Events. Some causes appear only in Events, such as a volume
 //     that cannot be mounted or the output of a failed probe. In these cases, a Problem contains
 //     the state of the pod and a command that prints its Events.
-//   - Only the first 500 pods are examined.
+//   - Only the first 500 pods are examined, and only as many as fit into 8 MiB of JSON.
+//   - A fake clientset has no REST client. In a unit test, use k8s.io/client-go/rest/fake.
 //   - The Eviction API, which kubectl drain uses, deletes the pod. Such an eviction can no longer
 //     be reported after the pod terminates.
 package podstatus
@@ -28,13 +29,9 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/utils/ptr"
 )
-
-// maxPods is the maximum number of pods that a list request returns. It limits the size of the
-// response.
-const maxPods = 500
 
 // Problem describes why a pod is not ready, or how it was recently disrupted. Summary and Detail
 // contain untrusted text, so pass them through status.Sanitize before you show them.
@@ -69,17 +66,17 @@ func (p Problem) String() string { return strings.TrimSpace(p.Summary + " " + p.
 // If pods of the latest ReplicaSet have problems, Problems considers only that ReplicaSet. If any
 // of the considered pods is failing, Problems omits the pods that might only be slow to start.
 //
-// Problems sends one list request, and returns an error only if that request fails.
-func Problems(ctx context.Context, client coreclient.PodInterface, selector string) ([]Problem, error) {
-	list, err := client.List(ctx, metav1.ListOptions{
+// Problems sends one list request, and returns an error only if that request fails. client
+// is the RESTClient of a clientset's CoreV1.
+func Problems(ctx context.Context, client rest.Interface, namespace, selector string) ([]Problem, error) {
+	pods, err := listPods(ctx, client, namespace, metav1.ListOptions{
 		LabelSelector: selector,
 		FieldSelector: "status.phase!=Failed,status.phase!=Succeeded",
-		Limit:         maxPods,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list pods: %w", err)
+		return nil, err
 	}
-	pods := slices.DeleteFunc(list.Items, func(p corev1.Pod) bool { return p.DeletionTimestamp != nil })
+	pods = slices.DeleteFunc(pods, func(p corev1.Pod) bool { return p.DeletionTimestamp != nil })
 	slices.SortFunc(pods, func(a, b corev1.Pod) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
 	})

@@ -12,13 +12,12 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes/fake"
 	"sigs.k8s.io/yaml"
 )
 
 func problemsOf(t *testing.T, pods ...corev1.Pod) []Problem {
 	t.Helper()
-	problems, err := Problems(t.Context(), fake.NewSimpleClientset(&corev1.PodList{Items: pods}).CoreV1().Pods("prod"), "")
+	problems, err := Problems(t.Context(), serve(encode(t, pods...)), "prod", "")
 	if err != nil {
 		t.Fatal(err)
 	}

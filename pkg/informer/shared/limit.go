@@ -1,0 +1,54 @@
+package shared
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
+)
+
+// DefaultMaxResponseBytes is the default for FactoryOptions.MaxResponseBytes. It is several times
+// the size of the largest object that etcd accepts by default.
+const DefaultMaxResponseBytes = 8 << 20
+
+// limitingTransport fails a response that contains more than maxBytes of API objects.
+type limitingTransport struct {
+	next     http.RoundTripper
+	maxBytes int64
+}
+
+func (t limitingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(r)
+	if err == nil && returnsObjects(r) {
+		response.Body = limitedBody{http.MaxBytesReader(nil, response.Body, t.maxBytes)}
+	}
+	return response, err
+}
+
+// WrappedRoundTripper implements utilnet.RoundTripperWrapper.
+func (t limitingTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+var proxyPath = regexp.MustCompile(`/api/v1/(nodes|namespaces/[^/]+/(pods|services))/[^/]+/proxy/`)
+
+// returnsObjects reports whether the response to r is an object or a list, which a client holds in
+// memory as a whole. It returns false for streams, such as watches and logs, and for discovery.
+func returnsObjects(r *http.Request) bool {
+	path, ok := apipath.ParseSuffix(r.URL.Path, func(apipath.Path) bool { return true })
+	// What follows the proxy subresource can look like an API path.
+	isProxied := proxyPath.MatchString(r.URL.Path)
+	return ok && !isProxied && (path.Subresource == "" || path.Subresource == "status") && r.URL.Query().Get("watch") != "true"
+}
+
+// limitedBody replaces the error of an http.MaxBytesReader with an error that names the way out.
+type limitedBody struct{ io.ReadCloser }
+
+func (b limitedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		err = fmt.Errorf("the response exceeds %d bytes: set ListOptions.Limit, or raise MaxResponseBytes", tooLarge.Limit)
+	}
+	return n, err
+}
