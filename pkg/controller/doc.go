@@ -18,6 +18,7 @@
 // handlers.go, and continue with queue.go, tracker.go and worker.go.
 //
 //	priority.go      declares the priorities
+//	pause.go         recognizes a paused object
 //	trigger.go       describes an event, including the changed fields (internal/fielddiff)
 //	outcome.go       describes a finished reconcile, and a hot loop
 //	errors.go        classifies the error of a reconcile

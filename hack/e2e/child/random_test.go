@@ -83,6 +83,8 @@ func generate(k kind, seed uint64) (steps []step) {
 	}
 	if random.IntN(4) == 0 {
 		steps = append(steps, step{"prune-stale", "metadata ownerReferences", pick(random, "", otherController)})
+	} else {
+		steps = append(steps, step{verb: "reconcile"}, step{"foreign", pick(random, foreignObjects...), pick(random, "cached", "")})
 	}
 	return steps
 }

@@ -51,6 +51,7 @@ const (
 	partial  = "a rejected apply wrote"
 	refused  = "fails although a forced apply succeeds"
 	deleted  = "wrong deletion"
+	touched  = "the object of another user was changed"
 	stuck    = "the revert is rejected"
 )
 
@@ -189,6 +190,8 @@ func (b *bench) play(steps []step) finding {
 			r.set = r.newSet()
 		case "reconcile", "reconcile-stale":
 			f = r.reconcile(s.verb == "reconcile-stale")
+		case "foreign":
+			f = r.meetForeign(s)
 		case "prune-stale":
 			return r.prune(s)
 		default:
@@ -207,7 +210,7 @@ func (r *run) newSet() *child.Set[object] {
 		informer.Options{})
 	queue := controller.NewQueue("", controller.Options{})
 	queue.ShutDown()
-	owner := child.NewOwner(owners, queue, nil, fieldManager)
+	owner := child.NewOwner(owners, ownerKind.Kind, queue, nil, fieldManager)
 	return child.NewSet(owner, r.resource, child.Dynamic(r.setClient, meta.RESTScopeNamespace), child.Options{})
 }
 

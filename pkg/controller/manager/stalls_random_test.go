@@ -26,7 +26,6 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/pause"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
@@ -143,7 +142,7 @@ func (h *healthyRun) writeStatus(key cache.ObjectName) {
 func (h *healthyRun) edit(random *rand.Rand, key cache.ObjectName) {
 	h.update(key, func(o *unstructured.Unstructured) {
 		if random.IntN(4) == 0 {
-			o.SetAnnotations(map[string]string{pause.Annotation: fmt.Sprint(!pause.IsPaused(o))})
+			o.SetAnnotations(map[string]string{controller.PausedAnnotation: fmt.Sprint(!controller.IsPaused(o))})
 			return
 		}
 		o.Object["spec"] = map[string]any{"drainTimeout": []string{"1s", "2s", "3s", "4"}[random.IntN(4)]}

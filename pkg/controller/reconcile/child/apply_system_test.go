@@ -370,3 +370,18 @@ func TestChildFollowsItsOwnersShard(t *testing.T) {
 	f.edit(setField("/metadata/labels", "{"+informer.ShardLabel+": by-hand}"))
 	moveTo("")
 }
+
+func TestOversizedManagedFieldsAreNotParsed(t *testing.T) {
+	f := newFixture(t, secrets)
+	f.mustApply(`{apiVersion: v1, kind: Secret}`)
+	live := f.live()
+	entries := live.GetManagedFields()
+	entries[0].FieldsV1 = metav1.NewFieldsV1(`{"f:` + strings.Repeat("x", 512<<10) + `":{}}`)
+	live.SetManagedFields(entries)
+	mustSucceed(t, f.cached.GetIndexer().Add(live))
+
+	if _, err := f.apply(`{apiVersion: v1, kind: Secret}`); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "524288") {
+		t.Errorf("got the error %v, want Invalid with the limit", err)
+	}
+	f.expectRequests()
+}

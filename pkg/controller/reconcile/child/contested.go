@@ -43,7 +43,7 @@ func (s *Set[T]) contestedError(child T, field, manager string) error {
 		Message: fmt.Sprintf("%v %q: %s keeps changing %s, so it is reverted less and less often. "+
 			"Make sure that only one writer sets this field. "+
 			"This error clears when a reverted value stays unchanged for %.0f minutes, or when the spec of the %s changes.",
-			s.resource, child.GetName(), describeWriter(manager), field, quietPeriod.Minutes(), s.owner.Kind),
+			s.resource, child.GetName(), describeWriter(manager), field, quietPeriod.Minutes(), s.owner.kind.Kind),
 	}}
 }
 

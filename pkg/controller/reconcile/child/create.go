@@ -63,9 +63,17 @@ func (s *Set[T]) keep(ctx context.Context, owner metav1.Object, child T) (none T
 	if err := cmp.Or(s.checkControl(ctx, child, owner, metav1.ManagedFieldsOperationUpdate), s.checkNotTerminating(child)); err != nil {
 		return none, err
 	}
-	if metav1.IsControlledBy(child, owner) && !s.refersToOtherOwnerVersion(child) {
-		return child, nil
+	switch {
+	case !metav1.IsControlledBy(child, owner):
+		return s.adopt(ctx, owner, child)
+	case s.refersToOtherOwnerVersion(child):
+		return s.updateOwnerVersion(ctx, owner, child)
 	}
+	return child, nil
+}
+
+// adopt makes owner the controller of child, which must have been read from the API server.
+func (s *Set[T]) adopt(ctx context.Context, owner metav1.Object, child T) (none T, _ error) {
 	isOwner := func(ref metav1.OwnerReference) bool { return ref.UID == owner.GetUID() }
 	m := &metav1.ObjectMeta{Name: child.GetName(), Labels: child.GetLabels()}
 	m.OwnerReferences = slices.DeleteFunc(slices.Clone(child.GetOwnerReferences()), isOwner)

@@ -3,7 +3,7 @@
 // owner reference, so the garbage collector deletes the child when its owner is deleted.
 //
 //	// In the controller's constructor:
-//	owner := child.NewOwner(foos, queue, events, "my-controller")
+//	owner := child.NewOwner(foos, "Foo", queue, events, "my-controller")
 //	deployments := child.NewSet(owner, resource, kube.AppsV1().Deployments, child.Options{})
 //
 //	// In Reconcile:
@@ -14,7 +14,7 @@
 // needed.
 //
 // For kinds that are known only at run time, pass [Dynamic] to NewSet and [Unstructured] to Apply.
-// See docs/embed.md for two recipes: a Secret that is generated once, and a Job whose spec changes.
+// See docs/embed.md for recipes, such as a Secret that is generated once.
 //
 // # Mutually exclusive fields
 //
@@ -49,8 +49,9 @@
 //
 //   - Apply needs get, create and patch.
 //   - Create needs create. It needs get and patch to adopt a child, and otherwise returns an error.
-//   - Prune and Delete need delete. Prune also needs patch after the API version of the owners
-//     changes. Without get, Prune returns a Conflict while the cached child is stale.
+//   - Prune and Delete need delete. Without get, Prune returns a Conflict while the cached child
+//     is stale.
+//   - After the API version of the owners changes, Create and Prune need get and patch.
 //
 // If the admission plugin OwnerReferencesPermissionEnforcement is enabled, a Set needs update on
 // the finalizers subresource of the owners. It then also needs delete on the children, to adopt a
@@ -85,6 +86,12 @@
 //
 //   - Only a cluster-scoped owner can have cluster-scoped children, or children in other
 //     namespaces. For a namespaced owner, such a child causes a terminal error.
+//   - As in the rest of Kubernetes, a controller reference makes an object a child. Everyone who
+//     can write objects of the children's kind in any namespace can therefore add a child to a
+//     cluster-scoped owner. Check the namespace before you trust a result of List.
+//   - Apply removes only the fields that it has applied. If a child was written with a create or
+//     an update request, its fields stay when they are no longer configured. docs/embed.md shows
+//     how to transfer these fields to Apply.
 //   - Only Apply, Create and Prune update an owner reference to a new API version. Keep serving the
 //     old version until one of them has processed every child. Otherwise the garbage collector
 //     never deletes the remaining children.
@@ -92,7 +99,9 @@
 //     fields). If the informer uses informer.StripManagedFields, Apply sends a request on every
 //     call, so use [NewTrimmer] instead. Apply does not revert the reordering of a list, or the
 //     changes of a mutating webhook.
-//   - A conflict outside the table above stays Invalid until a person resolves it.
+//   - A conflict outside the table above stays Invalid until a person resolves it. So does any
+//     conflict in a typed child of more than 256 KiB.
+//   - Apply returns Invalid for an existing object with more than 512 KiB of managedFields.
 //   - Like any apply, Apply replaces an atomic list or map as a whole, and removes a list item that
 //     is no longer configured together with the fields that other writers set in the item.
 //   - Apply does not restore a configured empty list that another writer has removed.

@@ -27,7 +27,7 @@ func Example() {
 	services := shared.Namespaced[*corev1.Service](scope, corev1.SchemeGroupVersion.WithResource("services"), informer.Options{})
 	queue := controller.NewQueue("addresses", controller.Options{})
 	defer queue.ShutDown()
-	owners := child.NewOwner(services, queue, &record.FakeRecorder{}, "addresses")
+	owners := child.NewOwner(services, "Service", queue, &record.FakeRecorder{}, "addresses")
 	configMaps := child.NewSet(owners, corev1.SchemeGroupVersion.WithResource("configmaps"), kube.CoreV1().ConfigMaps, child.Options{})
 
 	// In Reconcile:

@@ -18,8 +18,8 @@ func NewSetOn[T, O informer.Type, C Client[T]](kind schema.GroupVersionKind, own
 	client func(string) C, fieldManager string) *Set[T] {
 	queue := controller.NewQueue("", controller.Options{})
 	queue.ShutDown()
-	owner := NewOwner(owners, queue, nil, fieldManager)
-	owner.Kind, owner.version = kind.Kind, kind.GroupVersion()
+	owner := NewOwner(owners, kind.Kind, queue, nil, fieldManager)
+	owner.kind = kind
 	owner.scope = shared.NewFactory(&rest.Config{}, shared.FactoryOptions{}).NewScope(cached.Scope().Context())
 	s := NewSet(owner, cached.Resource(), client, Options{})
 	s.cached = cached

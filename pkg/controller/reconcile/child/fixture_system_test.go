@@ -170,3 +170,10 @@ func (f *fixture) waitForDeploymentController() {
 		return err
 	})
 }
+
+func mustSucceed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -7,9 +7,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/transport"
@@ -179,5 +183,106 @@ func TestOwnerThatIsGoneAdoptsNothing(t *testing.T) {
 	}
 	if _, err := set.Apply(ctx, next, corev1ac.Secret("x", next.Namespace)); !errors.Is(err, child.ErrOwnerStale) {
 		t.Errorf("got error %v, want %v", err, child.ErrOwnerStale)
+	}
+}
+
+// A Manager's user agent is NAME/VERSION, so all its writes have the field manager NAME. The
+// scaffold passes the same NAME to NewOwner.
+func TestObjectThatWasNeverAChildIsNotAdopted(t *testing.T) {
+	for _, verb := range []string{"Create", "Apply"} {
+		t.Run(verb, func(t *testing.T) {
+			f, ctx := newFixture(t, secrets), t.Context()
+			namespace, config := f.owner.Namespace, plane.ForTest(t).Config()
+			config.UserAgent = fieldManager + "/v1"
+			operator, user := kubernetes.NewForConfigOrDie(config).CoreV1(), f.kube.CoreV1()
+			cached := shared.Namespaced[*corev1.Secret](f.cached.Scope(), secrets, informer.Options{})
+			set := child.NewSetOn(ownerKind, noOwners(), cached, operator.Secrets, fieldManager)
+
+			// A user creates a Secret, and the operator only labels it.
+			const name = "db-password"
+			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, StringData: map[string]string{"password": "the only copy"}}
+			_, err := user.Secrets(namespace).Create(ctx, secret, metav1.CreateOptions{FieldManager: "kubectl"})
+			mustSucceed(t, err)
+			if verb == "Create" {
+				_, err = operator.Secrets(namespace).Patch(ctx, name, types.MergePatchType,
+					[]byte(`{"metadata":{"labels":{"watched":"true"}}}`), metav1.PatchOptions{})
+			} else {
+				_, err = operator.Secrets(namespace).Apply(ctx, corev1ac.Secret(name, namespace).
+					WithLabels(map[string]string{"watched": "true"}), metav1.ApplyOptions{FieldManager: fieldManager})
+			}
+			mustSucceed(t, err)
+
+			owner := f.owner.DeepCopy()
+			owner.Name, owner.CreationTimestamp = "db", metav1.NewTime(time.Now().Add(time.Minute))
+			if verb == "Create" {
+				err = ensurePassword(ctx, set, owner, nil)
+			} else {
+				_, err = set.Apply(ctx, owner, corev1ac.Secret(name, namespace).WithStringData(map[string]string{"password": "new"}))
+			}
+			if !apierrors.IsAlreadyExists(err) {
+				t.Errorf("got the error %v, want AlreadyExists", err)
+			}
+			secret, err = user.Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
+			mustSucceed(t, err)
+			if len(secret.OwnerReferences) > 0 || string(secret.Data["password"]) != "the only copy" {
+				t.Errorf("got the Secret %v, want it unchanged", secret)
+			}
+		})
+	}
+}
+
+// The finalizer keeps the garbage collector from removing the forged child.
+func TestListIgnoresOtherNamespaces(t *testing.T) {
+	victim, attacker := newFixture(t, secrets), newFixture(t, secrets)
+	_, err := attacker.kube.CoreV1().Secrets(attacker.owner.Namespace).Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+		Name: "x", Finalizers: []string{"example.com/stay"},
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(victim.owner, ownerKind)},
+	}}, metav1.CreateOptions{})
+	mustSucceed(t, err)
+	mustSucceed(t, victim.cached.GetIndexer().Add(attacker.live()))
+
+	for _, o := range victim.set.List(victim.owner) {
+		t.Errorf("got the child %s/%s for an owner in %s, want none", o.GetNamespace(), o.GetName(), victim.owner.Namespace)
+	}
+}
+
+func TestNewOwnerVersionKeepsTheReferencesThatATransformDrops(t *testing.T) {
+	for _, verb := range []string{"Create", "Prune"} {
+		t.Run(verb, func(t *testing.T) {
+			f, ctx := newFixture(t, secrets), t.Context()
+			ours := *metav1.NewControllerRef(f.owner, ownerKind.GroupKind().WithVersion("v0"))
+			theirs := metav1.OwnerReference{APIVersion: "example.com/v1", Kind: "Backup", Name: "daily", UID: "backup"}
+			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "x", OwnerReferences: []metav1.OwnerReference{ours, theirs}}}
+			_, err := f.kube.CoreV1().Secrets(f.owner.Namespace).Create(ctx, secret, metav1.CreateOptions{})
+			mustSucceed(t, err)
+			trimmed := f.live()
+			trimmed.SetOwnerReferences([]metav1.OwnerReference{ours})
+			mustSucceed(t, f.cached.GetIndexer().Add(trimmed))
+
+			if verb == "Create" {
+				_, err = f.set.Create(ctx, f.owner, trimmed)
+			} else {
+				err = f.set.Prune(ctx, f.owner, trimmed)
+			}
+
+			mustSucceed(t, err)
+			want := []metav1.OwnerReference{*metav1.NewControllerRef(f.owner, ownerKind), theirs}
+			if diff := cmp.Diff(want, f.live().GetOwnerReferences()); diff != "" {
+				t.Errorf("owner references (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestControllerOfAnotherGroupIsNoEarlierOwner(t *testing.T) {
+	f := newFixture(t, secrets)
+	theirs := metav1.NewControllerRef(f.owner, widgets.GroupVersion().WithKind(ownerKind.Kind))
+	theirs.UID = "other"
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "x", OwnerReferences: []metav1.OwnerReference{*theirs}}}
+	_, err := f.kube.CoreV1().Secrets(f.owner.Namespace).Create(t.Context(), secret, metav1.CreateOptions{})
+	mustSucceed(t, err)
+
+	if _, err := f.apply(`{apiVersion: v1, kind: Secret}`); !apierrors.IsAlreadyExists(err) {
+		t.Errorf("got the error %v, want AlreadyExists", err)
 	}
 }

@@ -166,3 +166,23 @@ func TestEventNamesARemovedFieldAndItsWriter(t *testing.T) {
 		t.Errorf("got the Event %q, want it to contain %q", got, want)
 	}
 }
+
+// The probes conflict as the table describes, but the other writer's mount would lose its volume.
+func TestDryRunKeepsTheListItemsOfOtherWriters(t *testing.T) {
+	f := newFixture(t, deployments)
+	manifest := func(container, pod string) string {
+		return `{apiVersion: apps/v1, kind: Deployment, spec: {paused: true, selector: {matchLabels: {a: b}}, template: {
+  metadata: {labels: {a: b}},
+  spec: {containers: [{name: a, image: a, readinessProbe: {tcpSocket: {port: 80}}` + container + `}]` + pod + `}}}}`
+	}
+	f.mustApply(manifest(`, volumeMounts: [{name: v, mountPath: /a}]`, `, volumes: [{name: v, emptyDir: {}}]`))
+	const container = "/spec/template/spec/containers/0"
+	f.edit(setField(container+"/volumeMounts/1", `{name: v, mountPath: /b}`), setField(container+"/readinessProbe", `{grpc: {port: 80}}`))
+	before := f.live().GetResourceVersion()
+
+	_, err := f.apply(manifest("", ""))
+
+	if !apierrors.IsInvalid(err) || f.live().GetResourceVersion() != before {
+		t.Errorf("got the error %v after the requests %q, want Invalid and no write", err, f.requests)
+	}
+}

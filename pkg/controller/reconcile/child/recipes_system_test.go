@@ -11,16 +11,22 @@ import (
 	"github.com/google/go-cmp/cmp"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	batchv1ac "k8s.io/client-go/applyconfigurations/batch/v1"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
+	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
+	"k8s.io/client-go/util/csaupgrade"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// docs/embed.md quotes these two functions.
+// docs/embed.md quotes these three functions.
 
 func ensurePassword(ctx context.Context, secrets *child.Set[*corev1.Secret], owner metav1.Object, labels map[string]string) error {
 	_, err := secrets.Create(ctx, owner, &corev1.Secret{
@@ -44,6 +50,47 @@ func ensureMigration(ctx context.Context, jobs *child.Set[*batchv1.Job], owner m
 		return err
 	}
 	return jobs.Prune(ctx, owner, job) // deletes the earlier Job and its pods
+}
+
+func transferFields(ctx context.Context, client appsclient.DeploymentInterface, owner metav1.Object, name, oldManager string) error {
+	live, err := client.Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil || !metav1.IsControlledBy(live, owner) {
+		return err
+	}
+	patch, err := csaupgrade.UpgradeManagedFieldsPatch(live, sets.New(oldManager), fieldManager)
+	if err != nil || patch == nil { // the patch is nil if there is nothing left to transfer
+		return err
+	}
+	_, err = client.Patch(ctx, name, types.JSONPatchType, patch, metav1.PatchOptions{})
+	return err
+}
+
+func TestRecipeTransfersCreatedFieldsToApply(t *testing.T) {
+	manifest := func(variables string) string {
+		return `{apiVersion: apps/v1, kind: Deployment, spec: {paused: true, selector: {matchLabels: {a: b}}, template: {
+  metadata: {labels: {a: b}}, spec: {containers: [{name: a, image: a, env: [` + variables + `]}]}}}}`
+	}
+	for usesRecipe, wantVariables := range map[bool]int{false: 2, true: 1} {
+		f, ctx := newFixture(t, deployments), t.Context()
+		client := f.kube.AppsV1().Deployments(f.owner.Namespace)
+		_, err := f.set.Create(ctx, f.owner, &unstructured.Unstructured{Object: parse(t, manifest(`{name: A}, {name: B}`))})
+		mustSucceed(t, err)
+		f.waitForDeploymentController()
+
+		if usesRecipe {
+			mustSucceed(t, transferFields(ctx, client, f.owner, "x", fieldManager))
+		}
+		f.mustApply(manifest(`{name: A}`))
+
+		d, err := client.Get(ctx, "x", metav1.GetOptions{})
+		mustSucceed(t, err)
+		if got := d.Spec.Template.Spec.Containers[0].Env; len(got) != wantVariables {
+			t.Errorf("with the recipe: %t: got the variables %v, want %d", usesRecipe, got, wantVariables)
+		}
+	}
 }
 
 func TestRecipeGeneratesASecretOnce(t *testing.T) {

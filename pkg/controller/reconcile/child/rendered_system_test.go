@@ -222,7 +222,8 @@ spec:
 				if diff := cmp.Diff(want, f.live().GetOwnerReferences()); diff != "" {
 					t.Errorf("owner references (-want +got):\n%s", diff)
 				}
-				if want := []int{1, 1, 0}[i]; len(f.requests) != want {
+				// Prune reads the child before it patches the owner references.
+				if want := map[string][]int{"Apply": {1, 1, 0}, "Create": {1, 2, 0}}[method][i]; len(f.requests) != want {
 					t.Errorf("reconcile %d: got the requests %q, want %d", i, f.requests, want)
 				}
 				f.syncCache()

@@ -4,16 +4,13 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
-	"strings"
-	"sync"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/json"
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
-	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/builtin"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -123,17 +120,8 @@ func dropUnset(value any, isBuiltIn bool) {
 // Callers must not compare the values of built-in kinds, because the API server drops their empty
 // values.
 func mayBeFreeForm(group string) bool {
-	return strings.Contains(group, ".") && !builtInKinds().IsGroupRegistered(group)
+	return !builtin.HasClient(group)
 }
-
-// builtInKinds returns a scheme that contains only the built-in kinds of Kubernetes. The scheme is
-// built on first use and never changes. client-go's scheme.Scheme cannot be used instead, because
-// programs add their custom resources to it.
-var builtInKinds = sync.OnceValue(func() *runtime.Scheme {
-	kinds := runtime.NewScheme()
-	utilruntime.Must(scheme.AddToScheme(kinds))
-	return kinds
-})
 
 func asStruct(value any) map[string]any {
 	fields, _ := value.(map[string]any)
@@ -163,4 +151,19 @@ func contentOf(o informer.Object) map[string]any {
 func lookUp(content map[string]any, path []string) (value any, found bool) {
 	value, found, err := unstructured.NestedFieldNoCopy(content, path...)
 	return value, found && err == nil
+}
+
+// valueAt returns the value at path in o. It converts only that value to maps and slices, because
+// converting all of a large object can take a hundred times the object's size in memory.
+func valueAt(o informer.Object, path []string) (value any, found bool) {
+	data, _ := json.Marshal(o) // cannot fail: o was decoded from a response
+	for _, name := range path {
+		var fields map[string]runtime.RawExtension
+		if json.Unmarshal(data, &fields) != nil {
+			return nil, false
+		}
+		data = fields[name].Raw
+	}
+	err := json.Unmarshal(data, &value)
+	return value, err == nil
 }

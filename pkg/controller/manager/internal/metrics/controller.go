@@ -11,7 +11,6 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/pause"
 	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
 )
 
@@ -111,7 +110,7 @@ func (c *Controller) ConvergenceHandler(isPausable bool) cache.ResourceEventHand
 			if o.GetGeneration() != before.(metav1.Object).GetGeneration() {
 				changedAt.Store(key, time.Now())
 			}
-			if isPausable && (pause.IsPaused(o) || pause.IsPaused(before.(metav1.Object))) {
+			if isPausable && (controller.IsPaused(o) || controller.IsPaused(before.(metav1.Object))) {
 				// Discard the measurement, because the time spent paused does not reflect the speed
 				// of the controller.
 				changedAt.Delete(key)
