@@ -232,3 +232,13 @@ func TestHugeForeignObjectsAreCachedSmall(t *testing.T) {
 		})
 	}
 }
+
+// docs/webapp.md gives this recipe under "Changing a port".
+func TestNamingAPortKeepsTheServiceIfItTargetsTheNumber(t *testing.T) {
+	before := newApp(`{template: {spec: {containers: [{ports: [{containerPort: 80, protocol: TCP}]}]}}}`)
+	after := newApp(`{template: {spec: {containers: [{ports: [{containerPort: 80, protocol: TCP, name: http}]}]}},
+  ports: [{name: http, port: 80, targetPort: 80, protocol: TCP}]}`)
+	if diff := cmp.Diff(servicePorts(before.Spec), servicePorts(after.Spec)); diff != "" {
+		t.Errorf("the Service's ports (-before +after):\n%s", diff)
+	}
+}

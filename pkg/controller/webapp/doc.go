@@ -17,6 +17,7 @@
 //	children.go      applies the children
 //	status.go        computes and writes the status; pods.go finds out why pods are not ready
 //	finalize.go      waits for the pods of a deleted WebApp to terminate
+//	size.go          keeps a WebApp that is too large out of the cache, and reports it
 //
 // # Limits
 //
