@@ -18,7 +18,7 @@ func templateOfSize(size int) string {
 
 func TestTooLargeWebAppKeepsItsPodsAndCanBeCorrectedAndDeleted(t *testing.T) {
 	t.Parallel()
-	const limit = 128 << 10
+	const limit = 64 << 10
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	f.StartControllers()
 	f.ApplyWebApp("web", "team: a", "replicas: 2, drainTimeout: 1h")
@@ -27,7 +27,7 @@ func TestTooLargeWebAppKeepsItsPodsAndCanBeCorrectedAndDeleted(t *testing.T) {
 
 	f.PatchApp(`{"image": "web:2", "template": ` + templateOfSize(limit+1) + `}`)
 	f.Check("the message", e2e.Contains(f.WaitForCondition("Ready", "False TooLarge"),
-		"spec.template has 131073 bytes, and the limit is 131072"))
+		"spec.template has 65537 bytes, and the limit is 65536"))
 	f.DiscardWrites()
 	f.RestartControllers()
 	f.ExpectWrites()
@@ -39,8 +39,8 @@ func TestTooLargeWebAppKeepsItsPodsAndCanBeCorrectedAndDeleted(t *testing.T) {
 	f.PatchApp(`{"template": ` + templateOfSize(limit) + `}`)
 	f.WaitForDeployment("the new image", e2e.HasImage("web:2"))
 
-	f.PatchApp(`{"service": {"annotations": {"a": "` + strings.Repeat("x", 2*limit) + `"}}}`)
-	f.Check("the message", e2e.Contains(f.WaitForCondition("Ready", "False TooLarge"), "metadata and spec have", "the limit is 393216"))
+	f.PatchApp(`{"service": {"annotations": {"a": "` + strings.Repeat("x", 3*limit) + `"}}}`)
+	f.Check("the message", e2e.Contains(f.WaitForCondition("Ready", "False TooLarge"), "metadata and spec have", "the limit is 262144"))
 	f.Must(f.WebApps.Delete(t.Context(), "web", metav1.DeleteOptions{}))
 	f.WaitForDeployment("a drain", e2e.HasReplicas(0))
 	f.RollOut()

@@ -21,10 +21,13 @@ import (
 // These constants limit the size of a WebApp, measured as compact JSON. A decoded WebApp can need
 // 20 times that size, and a CRD's schema cannot limit the size of an object.
 const (
-	maxTemplateBytes = 128 << 10
+	maxTemplateBytes = 64 << 10
 	// maxWebAppBytes applies to the spec and the metadata together, without the managedFields. It
 	// leaves room for the copy of the spec that "kubectl apply" stores in an annotation.
-	maxWebAppBytes = 384 << 10
+	maxWebAppBytes = 256 << 10
+	// maxMetadataEntries applies to the labels, annotations, finalizers and owner references
+	// together. Many small entries need far more memory than a few large entries.
+	maxMetadataEntries = 1000
 )
 
 // tooLargeKey is the annotation under which trimWebApp caches the message for a WebApp that exceeds
@@ -53,6 +56,10 @@ func trimWebApp(o informer.Object) {
 
 // checkSize returns an error if app exceeds one of the size limits.
 func checkSize(app *v1alpha1.WebApp) error {
+	if n := len(app.Labels) + len(app.Annotations) + len(app.Finalizers) + len(app.OwnerReferences); n > maxMetadataEntries {
+		return fmt.Errorf("metadata has %d labels, annotations, finalizers and owner references, and the limit is %d: remove some",
+			n, maxMetadataEntries)
+	}
 	total := jsonSize(&app.ObjectMeta) + jsonSize(&app.Spec)
 	if total <= maxTemplateBytes {
 		return nil
@@ -61,7 +68,7 @@ func checkSize(app *v1alpha1.WebApp) error {
 		return fmt.Errorf("spec.template has %d bytes, and the limit is %d: move large values to a ConfigMap", size, maxTemplateBytes)
 	}
 	if total > maxWebAppBytes {
-		return fmt.Errorf("metadata and spec have %d bytes, and the limit is %d: remove large labels, annotations or other metadata",
+		return fmt.Errorf("metadata and spec have %d bytes, and the limit is %d: remove large annotations",
 			total, maxWebAppBytes)
 	}
 	return nil
