@@ -4,12 +4,16 @@ package faults
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"sync"
 	"testing"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
@@ -85,11 +89,47 @@ func TestFlowSchemaKeepsTheLeaderWhileItsPriorityLevelIsFull(t *testing.T) {
 				f.Check("whether it has failed", e2e.Equal(err != nil, true))
 				f.Check("whether the leader has exited", e2e.Equal(true, test.wantExit))
 				f.Check("its log", e2e.Contains(p.Log(), "leader election lost"))
-			case <-time.After(25 * time.Second):
+			case <-time.After(40 * time.Second):
 				f.Check("whether the leader has exited", e2e.Equal(false, test.wantExit))
 				metrics := e2e.HTTPGet("http://" + p.MetricsAddress + "/metrics")
 				f.Check("its metrics", e2e.Contains(metrics, `leader_election_master_status{name="steadwatch"} 1`))
 			}
 		})
 	}
+}
+
+// The webhook accepts connections and never responds. It fails open, so each write of a Lease
+// succeeds after 5 seconds.
+func TestLeaderSurvivesADeadWebhookForLeases(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	webhook, err := net.Listen("tcp", "127.0.0.1:0")
+	f.Must(err)
+	defer webhook.Close()
+	f.Must(f.ControlPlane.Apply(t.Context(), fmt.Appendf(nil, `
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: %[1]s}
+webhooks:
+- name: dead.example.com
+  clientConfig: {url: "https://%[2]s"}
+  namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: %[1]s}}
+  rules: [{apiGroups: [coordination.k8s.io], apiVersions: [v1], resources: [leases], operations: ["*"]}]
+  failurePolicy: Ignore
+  timeoutSeconds: 5
+  sideEffects: None
+  admissionReviewVersions: [v1]`, f.Namespace, webhook.Addr())))
+	e2e.Await(t, "the webhook to delay writes", func() error {
+		start, lease := time.Now(), &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{GenerateName: "test-"}}
+		_, err := f.Kube.CoordinationV1().Leases(f.Namespace).Create(t.Context(), lease, metav1.CreateOptions{})
+		return errors.Join(err, e2e.Equal(time.Since(start) >= 5*time.Second, true))
+	})
+
+	p := f.RunBinary(f.ControlPlane.KubeconfigFile())
+	f.CreateApp()
+	e2e.Await(t, "the first rollout", deploymentHasImage(f, "web", "web:1"))
+	time.Sleep(90 * time.Second)
+	f.PatchApp(`{"image": "web:2"}`)
+	e2e.Await(t, "the second rollout", deploymentHasImage(f, "web", "web:2"))
+	f.WaitForProbe("http://" + p.HealthAddress + "/healthz")
 }

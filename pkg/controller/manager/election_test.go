@@ -2,6 +2,9 @@ package manager
 
 import (
 	"context"
+	"fmt"
+	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -17,12 +20,13 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 // These are the default timings of the leader election.
 const (
-	leaseDuration = 15 * time.Second
-	renewDeadline = 10 * time.Second
+	leaseDuration = 30 * time.Second
+	renewDeadline = 25 * time.Second
 	retryPeriod   = 2 * time.Second
 )
 
@@ -400,4 +404,32 @@ func TestLeaseHasTheLabelsThatThePluginReads(t *testing.T) {
 			t.Errorf("labels (-want +got):\n%s", diff)
 		}
 	})
+}
+
+// An admission webhook that is down and fails open delays every write by its timeout.
+func TestSlowLeaseKeepsItsLeader(t *testing.T) {
+	for _, delay := range []time.Duration{4 * time.Second, 5 * time.Second, 8 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			server := newAPIServer()
+			slow := roundtrip.Func(func(r *http.Request) (*http.Response, error) {
+				if r.Method != http.MethodGet && strings.Contains(r.URL.Path, "/leases") {
+					select {
+					case <-time.After(delay):
+					case <-r.Context().Done():
+						return nil, r.Context().Err()
+					}
+				}
+				return server.RoundTrip(r)
+			})
+			leader, standby := newReplica(t, slow), newReplica(t, slow)
+			leader.start()
+			standby.start()
+
+			advance(10 * time.Minute)
+
+			checkError(t, fmt.Sprint("the leader's write, with a delay of ", delay), leader.write("a"), "")
+			checkError(t, "the standby's write", standby.write("b"), notLeader)
+			leader.checkProbe("after 10 minutes", "/healthz", "")
+		})
+	}
 }

@@ -21,7 +21,7 @@ func TestDefaultOptions(t *testing.T) {
 		Version:              "dev",
 		HandleSignals:        true,
 		MaxResponseBytes:     8 << 20,
-		LeaseDuration:        15 * time.Second,
+		LeaseDuration:        30 * time.Second,
 		CanaryInterval:       time.Minute,
 		CanaryUnhealthyAfter: 5 * time.Minute,
 		Workers:              4,

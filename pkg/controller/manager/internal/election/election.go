@@ -3,7 +3,7 @@
 // it has renewed the Lease (lock.go). The second is a transport wrapper that rejects writes while
 // this process is not the leader, which is also known as fencing (transport.go).
 //
-//	e, err := election.New(config, lease, 15*time.Second)
+//	e, err := election.New(config, lease, 30*time.Second)
 //	config.Wrap(e.RejectNonLeaderWrites)
 //	stop := e.Start(ctx)
 //	defer stop()
