@@ -37,8 +37,8 @@ import (
 )
 
 const (
-	// deliveryTimeout is how long the watch can take to deliver a write before the write counts as
-	// missed. A healthy watch takes milliseconds.
+	// deliveryTimeout is how much longer than the previous delivery a delivery can take, before the
+	// write counts as missed. A healthy watch takes milliseconds.
 	deliveryTimeout = 10 * time.Second
 	// requestTimeout is the timeout for a list request. It is also the total timeout for the
 	// requests that are needed to write the Lease once.
@@ -62,14 +62,16 @@ type Canary struct {
 	// UnhealthyAfter is how long the watch can fail to deliver a write before Check returns an
 	// error. The default is 5 minutes.
 	UnhealthyAfter time.Duration
-	// OnMissed, if set, is called whenever the watch does not deliver a write within 10 seconds, or
-	// within Interval if Interval is shorter. A missed write suggests that the other watches of
-	// this process have also stopped working.
+	// OnMissed, if set, is called whenever the watch does not deliver a write in time. A missed
+	// write suggests that the other watches of this process have also stopped working. The watch
+	// has 10 seconds more than its previous delivery took, but at most Interval.
 	OnMissed func()
 
 	mu sync.Mutex
 	// observed is the renewTime of the latest write that the watch delivered.
 	observed time.Time
+	// delay is how long that delivery took.
+	delay time.Duration
 	// awaited is the renewTime of the write that the canary is waiting for. It is replaced only
 	// after the watch delivers that write or a later write.
 	awaited time.Time
@@ -88,9 +90,16 @@ func (c *Canary) Run(ctx context.Context) {
 	cache.WaitFor(ctx, "", informer.HasSyncedChecker())
 
 	interval := cmp.Or(c.Interval, time.Minute)
-	timeout := min(deliveryTimeout, interval)
-	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) { c.checkDelivery(ctx, timeout) }, interval)
+	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) { c.checkDelivery(ctx, min(c.timeout(), interval)) }, interval)
 	running.Wait()
+}
+
+// timeout returns how long to wait for the next delivery. A watch that is steadily late therefore
+// calls OnMissed only once, and does not add load to an API server that is already slow.
+func (c *Canary) timeout() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.delay + deliveryTimeout
 }
 
 // checkDelivery writes the Lease and then waits for the given timeout. It calls OnMissed if the
@@ -191,7 +200,7 @@ func (c *Canary) observe(lease any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if renewTime := lease.(*coordinationv1.Lease).Spec.RenewTime; renewTime != nil {
-		c.observed = renewTime.Time
+		c.observed, c.delay = renewTime.Time, max(time.Since(renewTime.Time), 0)
 	}
 }
 

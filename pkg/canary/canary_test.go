@@ -154,3 +154,29 @@ func TestCanaryThatIsNotRunningIsHealthy(t *testing.T) {
 		}
 	})
 }
+
+func TestSteadilyLateWatchIsMissedOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kube := fake.NewSimpleClientset(&coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "system", Name: "canary"}})
+		kube.PrependWatchReactor("leases", func(action clienttesting.Action) (bool, watch.Interface, error) {
+			w, err := kube.Tracker().Watch(action.GetResource(), action.GetNamespace())
+			return true, watch.Filter(w, func(event watch.Event) (watch.Event, bool) {
+				time.Sleep(15 * time.Second)
+				return event, true
+			}), err
+		})
+		var missed atomic.Int32
+		c := &Canary{Leases: kube.CoordinationV1().Leases("system"), Name: "canary", OnMissed: func() { missed.Add(1) }}
+		var running sync.WaitGroup
+		running.Go(func() { c.Run(t.Context()) })
+		t.Cleanup(running.Wait)
+		time.Sleep(90 * time.Second) // the first write can precede the watch
+		missed.Store(0)
+
+		time.Sleep(10 * time.Minute)
+
+		if got := missed.Load(); got > 0 || c.Check() != nil {
+			t.Errorf("got %d more calls of OnMissed and the error %v, want neither", got, c.Check())
+		}
+	})
+}
