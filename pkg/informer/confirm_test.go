@@ -57,12 +57,12 @@ func TestCacheThatIsBehindIsRelistedBeforeItIsConfirmed(t *testing.T) {
 		runInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, firstThen(widgetList(10, a), c.live))
 			i := startWidgetInformer(t, server.config(), Options{})
-			server.send(bookmark(20)) // a watch that lost an event still advances its resourceVersion
+			server.send(bookmark(14)) // a watch that lost an event still advances its resourceVersion
 
 			i.Confirm()
-			advance(time.Second)
+			advance(time.Second / 2) // a restore causes the relist at once, after the Reflector's backoff
 			i.wantConfirmed(false)
-			advance(firstBackoff)
+			advance(time.Second/2 + firstBackoff)
 			i.wantConfirmed(true)
 			i.wantObject(c.object, c.want)
 		})

@@ -66,7 +66,7 @@ func (i *Informer) run(runContext context.Context) {
 		cancelRequests()
 		i.source.client.Connection.Release()
 	})
-	i.background.Go(func() { i.source.client.RunProbes(ctx) })
+	i.background.Go(func() { i.source.client.RunProbes(ctx, i.checker.RequestCheck) })
 	i.background.Go(func() { i.runConsistencyChecks(ctx) })
 	i.background.Go(func() { i.checker.RunConfirmations(ctx) })
 	i.background.Go(func() { i.uncertain.Run(ctx, i.readBackKey) })
@@ -97,9 +97,10 @@ func (i *Informer) CheckConsistency() { i.checker.RequestCheck() }
 // Call Confirm when this process becomes the leader. Otherwise, a reconcile that reads a stale
 // cache could undo the previous leader's work.
 //
-// Confirm costs one metadata-only list. If the cache has not caught up with that list after one
-// second, the informer also relists. Confirm does nothing if the informer has not started, because
-// the initial list gives the same guarantee.
+// Confirm costs one metadata-only list, and waits for a late watch to catch up with that list. If
+// the watch stands still instead, the informer relists after 1 to 20 seconds, depending on the size
+// of the cache. Confirm does nothing if the informer has not started, because the initial list
+// gives the same guarantee.
 func (i *Informer) Confirm() {
 	if i.hasStarted() {
 		i.checker.Confirm()

@@ -165,8 +165,8 @@ func queryHolder(ctx context.Context, kube kubernetes.Interface, key cache.Objec
 
 // awaitVersion waits until the cached object has the given resourceVersion or a newer one. If
 // version is "", it waits until the object is absent from the cache. It returns the zero diagnosis
-// if the cache catches up within catchUpTimeout. Otherwise, it starts a consistency check of each
-// informer and reports that the cache is stale.
+// if the cache catches up within catchUpTimeout. Otherwise, it reports that the cache is stale, and
+// starts a consistency check unless the watch is known to be late.
 func (v *controllerView) awaitVersion(ctx context.Context, key cache.ObjectName, version string) diagnosis {
 	caughtUp := func(context.Context) (bool, error) {
 		cached := versionOf(v.object(key))
@@ -176,11 +176,13 @@ func (v *controllerView) awaitVersion(ctx context.Context, key cache.ObjectName,
 	if wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, catchUpTimeout, true, caughtUp) == nil {
 		return diagnosis{}
 	}
-	for _, i := range v.Informers {
-		i.CheckConsistency()
+	primary := v.primaryInformer(key.Namespace)
+	if primary.Status().Lag > 0 {
+		return diagnosis{Verdict: progressing, Stage: atCache, Why: "the latest change is on its way, but the watch is behind"}
 	}
+	primary.CheckConsistency()
 	return diagnosis{Verdict: broken, Stage: atCache, Why: "the cache is stale: it has missed the latest change",
-		Do: "A consistency check has started and will cause a relist. Ask again in a minute."}
+		Do: "A consistency check has started, and will cause a relist unless the change arrives. Ask again in a minute."}
 }
 
 func versionOf(o metav1.Object) string {

@@ -11,7 +11,9 @@
 //   - No request hangs forever. A list fails if it receives no data for 90 seconds, and a watch
 //     ends if it receives no data for its idle timeout. The connection is then closed, so that the
 //     next request opens a new connection.
-//   - A healthy watch ends before its idle timeout, even if no object changes.
+//   - A busy watch stays open. Any other healthy watch ends before its idle timeout. See
+//     timeouts.go.
+//   - A probe never closes a connection on which a list or a change is arriving.
 //   - [Client.RunProbes] detects an API server that can no longer reach etcd, and closes the HTTP/2
 //     connection to it within 95 seconds. If the new connection has the same problem,
 //     [Connection.Err] returns an error within another 20 seconds. The error is cleared when a
@@ -188,9 +190,9 @@ func (c Client) openList(ctx context.Context, o metav1.ListOptions) (io.ReadClos
 	return listBody{body, c.Connection}, nil
 }
 
-// listBody wraps the body of a list response, and postpones the connection's next probe (a periodic
-// health check) whenever data arrives. Otherwise a probe could time out behind a large list, and
-// close the connection that the list is using.
+// listBody wraps the body of a list response, and postpones the connection's next health check
+// whenever data arrives. Otherwise the check could time out behind a large list, and close the
+// connection that the list is using.
 type listBody struct {
 	io.ReadCloser
 	connection *Connection
@@ -199,7 +201,7 @@ type listBody struct {
 func (b listBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if n > 0 {
-		b.connection.recordRead()
+		b.connection.recordProgress()
 	}
 	return n, err
 }

@@ -1,11 +1,9 @@
 package apiserver
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net"
 	"sync/atomic"
 	"time"
@@ -18,13 +16,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
 )
 
-const (
-	// minWatchDuration is how long a watch without events must stay open to count as working.
-	minWatchDuration = 2 * time.Second
-	// minIdleTimeout is the shortest idle timeout that allows a watch to last minWatchDuration. It
-	// adds a full second, because the API server accepts timeouts only in whole seconds.
-	minIdleTimeout = minWatchDuration + time.Second
-)
+// minWatchDuration is how long a watch without events must stay open to count as working.
+const minWatchDuration = 2 * time.Second
 
 var (
 	// ErrNoResponse is returned by Client.Watch if the response headers do not arrive within the
@@ -38,60 +31,86 @@ var (
 // are safe for concurrent use.
 type Watch struct {
 	body      io.Closer
-	reader    *bufio.Reader
+	events    *wire.EventReader
+	timeouts  watchTimeouts
 	start     time.Time
 	delivered atomic.Bool
+	changes   atomic.Int64 // counts the events other than bookmarks and errors
 
 	connection        *Connection
 	idle              *idleTimer
 	silentConnAtStart *net.Conn // the value of connection.silentConn when the watch started
 }
 
-// Watch opens a watch. If the watch receives no data for idleTimeout, its connection is closed.
-// Watch asks the API server to end the watch shortly before that timeout, so a healthy watch never
-// reaches it, even if no object changes.
+// Watch opens a watch. If the watch stops working, it is ended within idleTimeout. previous is the
+// result of the caller's previous watch, and determines the timeouts (see timeouts.go).
 //
 // Watch calls onError for every failed request, except if the resource does not support watches. It
-// retries connection errors for 15 to 30 seconds, and 429 responses for 45 to 90 seconds. It does
-// not retry other errors.
-func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout time.Duration, onError func(error)) (*Watch, error) {
-	idleTimeout = max(idleTimeout, minIdleTimeout)
-	o.Watch, o.TimeoutSeconds = true, new(timeoutSeconds(idleTimeout))
+// retries connection errors for 15 to 30 seconds. It retries 429 responses for 45 to 90 seconds,
+// and for longer if the API server rejects lists too. It does not retry other errors.
+func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout time.Duration, previous Result,
+	onError func(error)) (*Watch, error) {
+	timeouts := timeoutsAfter(previous, idleTimeout)
 	delay := baseRetryDelay
 	for attempt := 1; ; attempt++ {
-		requestCtx, idle := startIdleTimer(ctx, idleTimeout, c.Connection.closeSilent)
-		w := &Watch{start: time.Now(), connection: c.Connection, idle: idle, silentConnAtStart: c.Connection.silentConn.Load()}
-		body, err := idle.wrapResponse(c.get(requestCtx, o))
+		w := &Watch{start: time.Now(), timeouts: timeouts, connection: c.Connection, silentConnAtStart: c.Connection.silentConn.Load()}
+		err := c.open(ctx, w, o)
 		if err == nil {
-			w.body, w.reader = body, bufio.NewReader(watchBody{body})
-			c.Connection.openWatches.Add(1)
 			return w, nil
 		}
 		if apierrors.IsMethodNotSupported(err) {
 			return nil, err
 		}
 		onError(err)
-		if w.WasSilent() {
+		if w.wasSilent() {
 			return nil, ErrNoResponse
 		}
+		givesUp := attempt >= maxAttempts(err) && !c.isOverloaded(ctx, err)
 		if maxAttempts(err) == 1 || !sleep(ctx, wait.Jitter(delay, 1)) {
 			return nil, err
 		}
-		if attempt >= maxAttempts(err) {
+		if givesUp {
 			return nil, ErrCannotOpen
 		}
 		delay = min(2*delay, maxRetryDelay)
 	}
 }
 
+// open sends the request of w.
+func (c Client) open(ctx context.Context, w *Watch, o metav1.ListOptions) error {
+	var isOpen atomic.Bool
+	ctx, w.idle = startIdleTimer(ctx, w.timeouts.idle, func(expired *idleTimer) {
+		if isPaused := isOpen.Load() && w.timeouts.isLong(); !isPaused {
+			c.Connection.closeSilent(expired)
+		}
+	})
+	o.Watch, o.TimeoutSeconds = true, new(int64(w.timeouts.server/time.Second))
+	body, err := w.idle.wrapResponse(c.get(ctx, o))
+	if err != nil {
+		return err
+	}
+	isOpen.Store(true)
+	w.body, w.events = body, wire.NewEventReader(watchBody{body})
+	c.Connection.openWatches.Add(1)
+	return nil
+}
+
+// isOverloaded reports whether both a watch and a small list get a 429. A relist would then only
+// add load. In contrast, a server whose watch cache cannot start rejects every watch with a 429 and
+// still serves lists. That happens, for example, when a conversion webhook is down.
+func (c Client) isOverloaded(ctx context.Context, watchErr error) bool {
+	if !apierrors.IsTooManyRequests(watchErr) {
+		return false
+	}
+	request, err := c.probe(ctx, firstProbeTimeout)
+	return apierrors.IsTooManyRequests(err) || request.expired.Load()
+}
+
 // maxAttempts returns the maximum number of attempts to open a watch that fails with err.
 func maxAttempts(err error) int {
 	switch {
 	case apierrors.IsTooManyRequests(err):
-		// Retry for longer, because giving up causes a relist, which adds load to an overloaded
-		// server. But do give up eventually. A server whose watch cache cannot start rejects every
-		// watch with a 429 and still serves lists. That happens, for example, when a conversion
-		// webhook is down.
+		// Retry for longer, because giving up causes a relist, which adds load.
 		return 6
 	case isAPIError(err):
 		return 1
@@ -99,38 +118,43 @@ func maxAttempts(err error) int {
 	return 4
 }
 
-// timeoutSeconds returns the server-side timeout for a watch, which is slightly shorter than
-// idleTimeout. For example, it returns 27 or 28 for an idle timeout of 30 seconds. The result is
-// randomized so that informers do not all renew their watches at the same time.
-func timeoutSeconds(idleTimeout time.Duration) int64 {
-	margin, jitter := idleTimeout/15, idleTimeout/30
-	longest, mostJitter := int64((idleTimeout-margin)/time.Second), int64(jitter/time.Second)
-	return longest - rand.N(mostJitter+1)
-}
-
 // Next blocks until the next event arrives and returns it. It returns io.EOF when the watch ends
 // for any reason, including a broken connection. Any other error means that the response is not a
-// valid watch stream.
+// valid watch stream. The event's data is valid only until the next call.
 func (w *Watch) Next() (watch.EventType, wire.Raw, error) {
-	eventType, raw, err := wire.ReadEvent(w.reader)
+	eventType, raw, err := w.events.Next()
 	if err == nil && eventType != watch.Error {
 		w.delivered.Store(true)
+		if eventType != watch.Bookmark {
+			w.changes.Add(1)
+		}
 	}
 	return eventType, raw, err
 }
 
-// Close ends the watch and reports whether the watch worked. A watch worked if it delivered an
-// event or stayed open for at least minWatchDuration, and was not ended by an idle timeout. Close
-// must be called exactly once.
-func (w *Watch) Close() (worked bool) {
+// Close ends the watch and returns its result. Close must be called exactly once.
+func (w *Watch) Close() Result {
 	w.body.Close()
 	w.connection.openWatches.Add(-1)
-	return !w.WasSilent() && (w.delivered.Load() || time.Since(w.start) >= minWatchDuration)
+	duration := time.Since(w.start)
+	switch {
+	case w.timeouts.isLong() && w.idle.expired.Load():
+		return Result{Outcome: Paused}
+	case w.wasSilent():
+		return Result{Outcome: Silent}
+	case !w.delivered.Load() && duration < minWatchDuration:
+		return Result{Outcome: Failed}
+	}
+	return Result{
+		Outcome: Worked,
+		wasBusy: w.changes.Load() >= max(minBusyChanges, int64(duration/busyInterval)),
+		lateBy:  max(duration-w.timeouts.server, 0),
+	}
 }
 
-// WasSilent reports whether the watch was ended by an idle timeout. That includes the idle timeout
+// wasSilent reports whether the watch was ended by an idle timeout. That includes the idle timeout
 // of another watch on the same TCP connection, because the timeout closes the whole connection.
-func (w *Watch) WasSilent() bool {
+func (w *Watch) wasSilent() bool {
 	if w.idle.expired.Load() {
 		return true
 	}

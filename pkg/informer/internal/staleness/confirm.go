@@ -6,16 +6,20 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/informer/internal/revision"
 )
 
-// catchUpTimeout is how long a confirmation waits for the watch to catch up before it forces a
-// relist. It is shorter than eventGracePeriod, because reconciles are blocked in the meantime and
-// an unnecessary relist does no harm.
-const catchUpTimeout = time.Second
+// A confirmation waits for a watch that stands still about as long as a relist would take, because
+// reconciles are blocked in the meantime. It waits for catchUpTimeout, plus catchUpTimePerObject
+// for each cached object, but at most for maxStandstill.
+const (
+	catchUpTimeout       = time.Second
+	catchUpTimePerObject = 500 * time.Microsecond
+)
 
 // Confirm requests a check that the cache is up to date with the API server, and returns
 // immediately. IsConfirmed then returns false until the store contains every change that was made
@@ -46,59 +50,36 @@ func (c *Checker) RunConfirmations(ctx context.Context) {
 	}
 }
 
-// confirm lists the objects from the API server, and waits until the store has caught up with that
-// list. If the store is still behind after catchUpTimeout, confirm forces a relist. It returns true
-// when the store is up to date, or false if ctx is canceled first.
-//
-// It compares individual objects, because waiting for the list's resourceVersion would not work.
-// The store of a rarely changing resource never reaches that resourceVersion. A store that lost an
-// event reaches it despite being stale.
+// confirm waits until the store has caught up with a new list from the API server. If the watch does
+// not deliver the missing changes, confirm forces a relist. It returns true when the store is up to
+// date, or false if ctx is canceled first.
 func (c *Checker) confirm(ctx context.Context) bool {
 	if !pollUntil(ctx, func() bool { return c.cache.HasSynced() || c.tracker.Snapshot().NotInstalled() }) {
 		return false
 	}
-	before := VersionsOf(c.cache.Store.List())
-	live, err := c.list(ctx, len(before))
-	if err != nil {
+	patience := min(catchUpTimeout+time.Duration(len(c.cache.Store.ListKeys()))*catchUpTimePerObject, maxStandstill)
+	listVersion, err := c.compare(ctx, patience)
+	switch {
+	case ctx.Err() != nil:
+		return false
+	case apierrors.IsNotFound(err):
 		// If an optional resource is not served, there are no objects that the cache could miss.
-		return ctx.Err() == nil && apierrors.IsNotFound(err)
+		return true
 	}
 
-	listed := VersionsOf(live.Items)
-	hasCaughtUp := func() bool {
-		if isBehind(before, VersionsOf(c.cache.Store.List()), listed, live.ResourceVersion) {
-			return false
-		}
+	isSettled := func() bool {
 		// After a failed request, the cache can match the list while the Reflector is still in
 		// backoff. Only a relist ends that backoff.
 		return c.cache.HasAllWrites() && c.tracker.Snapshot().RequestErr == nil
 	}
-	briefly, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	briefly, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if pollUntil(briefly, hasCaughtUp) {
-		c.tracker.recordConfirmation(live.ResourceVersion)
+	if err == nil && pollUntil(briefly, isSettled) {
+		c.tracker.recordConfirmation(listVersion)
 		return true
 	}
 	klog.FromContext(ctx).Info("Cache is behind, relisting")
 	return c.relistAndWait(ctx)
-}
-
-// isBehind reports whether the store is missing a change that a list from the API server contains.
-// before holds the store's versions from before the list was requested, and now holds its current
-// versions. listed and listVersion are the contents and the resourceVersion of the list.
-func isBehind(before, now, listed Versions, listVersion string) bool {
-	for key, cached := range now.differentFrom(listed) {
-		// If the store already had the listed version, the difference comes from a later watch
-		// event.
-		hadListedVersion := listed[key] != "" && before[key] == listed[key]
-		// A cached version that is newer than the list is valid only if it arrived after the list
-		// was requested. Otherwise it is left over from before a restore of etcd.
-		hasNewerVersion := cached != before[key] && isKnownOlder(listVersion, cached)
-		if !hadListedVersion && !hasNewerVersion {
-			return true
-		}
-	}
-	return false
 }
 
 // relistAndWait forces a relist, and waits until the result is in the store. It also stops waiting
@@ -133,18 +114,8 @@ func (c *Checker) waitForStore(ctx context.Context, listVersion string) bool {
 			_, isDifferent := different[key]
 			return !isDifferent
 		})
-		return len(pending) == 0 && !isKnownOlder(c.cache.Store.LastStoreSyncResourceVersion(), listVersion)
+		return len(pending) == 0 && !revision.IsOlder(c.cache.Store.LastStoreSyncResourceVersion(), listVersion)
 	})
-}
-
-// isKnownOlder reports whether the first resourceVersion is older than the second. It returns false
-// if they cannot be compared.
-//
-// Unlike assume.IsOlder, it also returns false for an empty resourceVersion. In this package, an
-// empty value means that the resource does not support resourceVersions.
-func isKnownOlder(version, than string) bool {
-	order, err := resourceversion.CompareResourceVersion(version, than)
-	return err == nil && order < 0
 }
 
 // pollUntil calls done every 50 milliseconds until done returns true. It returns false if ctx is

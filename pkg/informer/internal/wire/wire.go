@@ -2,8 +2,8 @@
 // each object can be decoded separately. It supports JSON and protobuf, and does not depend on HTTP
 // or on caches.
 //
-// [ReadList] and [ReadEvent] return each object as a [Raw], which is still encoded. [Raw.Unmarshal]
-// decodes the object. If that fails, [Raw.Describe] explains why.
+// [ReadList] and [EventReader] return each object as a [Raw], which is still encoded.
+// [Raw.Unmarshal] decodes the object. If that fails, [Raw.Describe] explains why.
 //
 // # Contract
 //
@@ -25,6 +25,7 @@ package wire
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"io"
 	"strings"
@@ -34,7 +35,11 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-const readBufferSize = 32 << 10
+const (
+	readBufferSize = 32 << 10
+	// maxReusedFrameSize keeps one large object from occupying memory for the rest of a watch.
+	maxReusedFrameSize = 128 << 10
+)
 
 // Raw holds one API object that has not been decoded yet.
 type Raw struct {
@@ -70,11 +75,23 @@ func ReadList(body io.Reader, visit func(Raw)) (metav1.ListMeta, error) {
 	return header.ListMeta, err
 }
 
-// ReadEvent reads the next event from a watch response. It returns io.EOF at the end of the
-// response.
-func ReadEvent(r *bufio.Reader) (watch.EventType, Raw, error) {
-	encoding := detectEncoding(r)
-	eventType, data, err := encoding.readEvent(r)
+// EventReader reads the events of a watch response.
+type EventReader struct {
+	body  *bufio.Reader
+	frame bytes.Buffer // holds the latest protobuf event
+}
+
+// NewEventReader returns an EventReader for the body of a watch response.
+func NewEventReader(body io.Reader) *EventReader { return &EventReader{body: bufio.NewReader(body)} }
+
+// Next reads the next event. It returns io.EOF at the end of the response. The object's Data is
+// valid only until the next call.
+func (r *EventReader) Next() (watch.EventType, Raw, error) {
+	if r.frame.Reset(); r.frame.Cap() > maxReusedFrameSize {
+		r.frame = bytes.Buffer{}
+	}
+	encoding := detectEncoding(r.body)
+	eventType, data, err := encoding.readEvent(r.body, &r.frame)
 	return eventType, Raw{Encoding: encoding, Data: data}, err
 }
 
@@ -83,8 +100,9 @@ type Encoding interface {
 	// readList reads a list response. It stores the kind and the metadata in list, and calls visit
 	// with each encoded item.
 	readList(r *bufio.Reader, list *metav1.List, visit func(raw []byte)) error
-	// readEvent returns the type and the encoded object of the next watch event.
-	readEvent(r *bufio.Reader) (watch.EventType, []byte, error)
+	// readEvent returns the type and the encoded object of the next watch event. It can store the
+	// object in the empty buffer frame.
+	readEvent(r *bufio.Reader, frame *bytes.Buffer) (watch.EventType, []byte, error)
 	// unmarshal decodes one object.
 	unmarshal(raw []byte, into runtime.Object) error
 	// describe returns the details of an object for which unmarshal returned err.

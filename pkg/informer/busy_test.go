@@ -1,0 +1,222 @@
+package informer
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/tools/cache"
+)
+
+// startBusyInformer returns an informer whose watch has been busy for a minute.
+func startBusyInformer(t *testing.T, objects int) (*busyServer, testInformer[*Widget]) {
+	server := newBusyServer(t, objects)
+	i := startWidgetInformer(t, server.config(), Options{})
+	advance(time.Minute)
+	return server, i
+}
+
+// forBothEntryPoints runs a test with an Informer, and with a ListerWatcher under client-go's
+// informer. wantChangeWithin makes a change, and checks that it reaches the store in time.
+func forBothEntryPoints(t *testing.T, test func(t *testing.T, server *busyServer, wantChangeWithin func(time.Duration))) {
+	for _, name := range []string{"Informer", "ListerWatcher"} {
+		runInBubble(t, name, func(t *testing.T) {
+			server := newBusyServer(t, 1)
+			var i cache.SharedIndexInformer = newTestInformer[*Widget](t, server.config(), widgets, Options{})
+			if name == "ListerWatcher" {
+				source, err := NewListerWatcher[*Widget](server.config(), widgets, Options{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				i = cache.NewSharedIndexInformer(source, &Widget{}, 0, nil)
+			}
+			go i.RunWithContext(logToTest(t.Context(), t))
+			advance(time.Minute)
+			test(t, server, func(limit time.Duration) {
+				t.Helper()
+				want := server.write(change{name: "still-0"})
+				advance(limit)
+				o, _, _ := i.GetStore().GetByKey("n/still-0")
+				if got := "version " + o.(*Widget).ResourceVersion; got != want {
+					t.Fatalf("got %s after %v, want %s", got, limit, want)
+				}
+			})
+			server.wantRequests(listRequest, 1)
+		})
+	}
+}
+
+func TestBusyWatchOutlastsAnOverload(t *testing.T) {
+	forBothEntryPoints(t, func(_ *testing.T, server *busyServer, wantChangeWithin func(time.Duration)) {
+		server.inject(busyFaults{rejects: true})
+		for range 10 {
+			advance(time.Minute)
+			wantChangeWithin(time.Second)
+		}
+		server.wantRequests(watchRequest, 2)
+	})
+}
+
+func TestQuietWatchResumesAfterAnOverload(t *testing.T) {
+	forBothEntryPoints(t, func(_ *testing.T, server *busyServer, wantChangeWithin func(time.Duration)) {
+		server.inject(busyFaults{isQuiet: true, rejects: true})
+		advance(3 * time.Minute)
+		server.inject(busyFaults{isQuiet: true})
+		wantChangeWithin(maxRetryDelay + time.Second)
+	})
+}
+
+func TestLateWatchCausesNoRelist(t *testing.T) {
+	for name, isQuiet := range map[string]bool{"busy": false, "quiet": true} {
+		t.Run(name, func(t *testing.T) {
+			forBothEntryPoints(t, func(t *testing.T, server *busyServer, wantChangeWithin func(time.Duration)) {
+				server.inject(busyFaults{isQuiet: isQuiet})
+				advance(time.Minute)
+				server.inject(busyFaults{isQuiet: isQuiet, watchDelay: 15 * time.Second})
+				for range 20 {
+					wantChangeWithin(47 * time.Second)
+				}
+				if got := len(server.connections()); got > 2 {
+					t.Errorf("got %d connections, want at most one new connection when the delay starts", got)
+				}
+			})
+		})
+	}
+}
+
+func TestBusyWatchThatStops(t *testing.T) {
+	for name, test := range map[string]struct {
+		faults                      func(address string) busyFaults
+		wantSilent, wantConnections int
+	}{
+		"the changes end":        {func(string) busyFaults { return busyFaults{isQuiet: true} }, 0, 1},
+		"the watch is silent":    {func(string) busyFaults { return busyFaults{frozenAt: time.Now()} }, 1, 1},
+		"the connection is dead": {func(address string) busyFaults { return busyFaults{deadAddress: address} }, 1, 2},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server, i := startBusyInformer(t, 1)
+
+			server.inject(test.faults(server.connections()[0]))
+			want := server.write(change{name: "a"})
+			advance(idleTimeout + firstBackoff + time.Second)
+
+			i.wantObject("a", want)
+			advance(time.Minute)
+			i.wantStatusError("")
+			server.wantRequests(listRequest, 1)
+			silent, connections := i.Status().SilentWatches, len(server.connections())
+			if silent != test.wantSilent || connections != test.wantConnections {
+				t.Errorf("got %d silent watches and %d connections, want %d and %d",
+					silent, connections, test.wantSilent, test.wantConnections)
+			}
+		})
+	}
+}
+
+func TestBusyCacheRelistsIfAllWatchesAreSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, i := startBusyInformer(t, 1)
+		server.inject(busyFaults{frozenAt: time.Now().Add(time.Hour)})
+		want := server.write(change{name: "a"})
+		advance(idleTimeout + 20*time.Second + firstBackoff)
+		i.wantObject("a", want)
+		i.wantStatusError(missesEvents)
+	})
+}
+
+func TestComparisonsOfABusyCacheSendOneListAndCauseNoRelist(t *testing.T) {
+	for name, faults := range map[string]busyFaults{
+		"no fault":     {},
+		"a slow list":  {listDuration: 10 * time.Second},
+		"a late watch": {watchDelay: 15 * time.Second},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server, i := startBusyInformer(t, 1)
+			server.inject(faults) // a late watch stands still at first
+			for range 10 {
+				i.CheckConsistency()
+				advance(20*time.Second + changeInterval)
+				want := server.write(change{name: "a"})
+				i.Confirm()
+				WaitForCacheSync(t.Context(), i.Informer)
+				i.wantObject("a", want)
+			}
+			server.wantRequests(metadataListRequest, 20)
+			server.wantRequests(listRequest, 1)
+		})
+	}
+}
+
+func TestLostEventInABusyCacheIsFound(t *testing.T) {
+	const interval = checkInterval * 11 / 10 // with jitter
+	for name, test := range map[string]struct {
+		objects, wantIntervals int
+		lost                   change
+		thenQuiet              bool
+	}{
+		"an update":                     {objects: 10, wantIntervals: 1, lost: change{name: "still-0"}},
+		"a creation":                    {objects: 10, wantIntervals: 1, lost: change{name: "new"}},
+		"a deletion":                    {objects: 10, wantIntervals: 1, lost: change{name: "still-0", isDeleted: true}},
+		"a large cache":                 {objects: 5000, wantIntervals: 3, lost: change{name: "still-0"}},
+		"a large cache that goes quiet": {objects: 5000, wantIntervals: 2, lost: change{name: "still-0"}, thenQuiet: true},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			start := time.Now()
+			server, i := startBusyInformer(t, test.objects)
+			test.lost.isLost = true
+			want := server.write(test.lost)
+			if test.lost.isDeleted {
+				want = notFound
+			}
+			server.inject(busyFaults{isQuiet: test.thenQuiet})
+
+			advance(time.Duration(test.wantIntervals)*checkInterval - time.Since(start) - time.Second)
+			server.wantRequests(metadataListRequest, 0)
+			advance(time.Duration(test.wantIntervals)*interval - time.Since(start) + checkDuration)
+			i.wantObject(test.lost.name, want)
+			server.wantRequests(listRequest, 2)
+		})
+	}
+}
+
+// New writes overtake the lost ones after 20 seconds, and the watch then continues without an error.
+func TestRestoreUnderALargeBusyCacheIsFoundByAProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, i := startBusyInformer(t, 5000)
+		server.write(change{name: "undone"})
+		advance(20 * time.Second)
+
+		server.restore(int(20*time.Second/changeInterval) + 2)
+		advance(20 * time.Second)
+
+		i.wantObject("undone", notFound)
+		i.wantStatusError("")
+	})
+}
+
+func TestLagIsALowerBoundAndIsOnlyReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, i := startBusyInformer(t, 1)
+		server.inject(busyFaults{listDuration: 3 * time.Minute})
+		i.CheckConsistency()
+		for delay := time.Duration(0); delay < 2*time.Minute; delay += time.Second {
+			advance(2 * time.Second)
+			s := i.Status()
+			if s.Lag > delay+changeInterval || s.Lag < delay-17*time.Second || (s.Err != nil) != (s.Lag > MaxLag) {
+				t.Fatalf("got the lag %v and the error %v for a watch that is %v late", s.Lag, s.Err, delay)
+			}
+			i.wantObject("still-0", "version 1")
+			server.inject(busyFaults{watchDelay: delay + time.Second})
+		}
+
+		server.inject(busyFaults{isQuiet: true})
+		advance(11 * time.Second)
+		for range 60 {
+			if s := i.Status(); s.Lag != 0 || s.Err != nil {
+				t.Fatalf("got the lag %v and the error %v for a quiet kind, want neither", s.Lag, s.Err)
+			}
+			advance(10 * time.Second)
+		}
+		server.wantRequests(listRequest, 1)
+	})
+}

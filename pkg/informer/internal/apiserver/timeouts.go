@@ -1,0 +1,100 @@
+package apiserver
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+)
+
+// This file chooses the timeouts of a watch, from the result of the previous watch. With an idle
+// timeout of 30 seconds, they are:
+//
+//	previous watch   the server ends the watch after   the client gives up after a silence of
+//	quiet            27 or 28 s                        30 s
+//	quiet and late   that much sooner                  30 s
+//	busy             30 to 60 min                      25 s, and the watch counts as paused
+//	paused           3 s                               5 s
+//	silent           3 s                               20 s
+//	failed           18 s                              20 s
+//
+// A quiet watch proves that it works by ending on time, and a busy watch proves it by delivering
+// changes. If a busy watch pauses, either it is broken or the changes have ended. A brief watch
+// finds out which, within the rest of the idle timeout.
+
+const (
+	// minIdleTimeout is the shortest idle timeout that allows a watch to last minWatchDuration. It
+	// adds a full second, because the API server accepts timeouts only in whole seconds.
+	minIdleTimeout = minWatchDuration + time.Second
+	// idleTimeoutAfterFailure is short, because the informer relists only after a second watch has
+	// failed.
+	idleTimeoutAfterFailure = 20 * time.Second
+
+	// briefWatchTimeout is the shortest timeout with which the API server sends a bookmark.
+	briefWatchTimeout     = 3 * time.Second
+	idleTimeoutAfterPause = 5 * time.Second
+
+	// busyWatchTimeout is the API server's own default for a watch. Jitter can double it.
+	busyWatchTimeout = 30 * time.Minute
+	// A watch is busy if it delivers at least minBusyChanges changes, and on average at least one
+	// change in each busyInterval.
+	minBusyChanges = 10
+	busyInterval   = 2 * time.Second
+)
+
+// Outcome says how a watch has ended.
+type Outcome int
+
+const (
+	// Worked means that the watch delivered an event, or stayed open for at least 2 seconds.
+	Worked Outcome = iota
+	// Failed means that the watch was rejected, or ended immediately.
+	Failed
+	// Silent means that the watch neither delivered nor ended in time, so that its connection was
+	// closed. It applies to all watches on that connection.
+	Silent
+	// Paused means that a busy watch stopped delivering, and was canceled. Its connection is kept.
+	Paused
+)
+
+// Result describes a watch that has ended. The zero value describes a quiet watch that worked.
+type Result struct {
+	Outcome Outcome
+
+	wasBusy bool
+	lateBy  time.Duration // how long after its server-side timeout the watch ended
+}
+
+// watchTimeouts holds the server-side timeout of a watch, and the client's idle timeout.
+type watchTimeouts struct{ server, idle time.Duration }
+
+// isLong reports whether a healthy watch can reach its idle timeout.
+func (t watchTimeouts) isLong() bool { return t.server > t.idle }
+
+// timeoutsAfter returns the timeouts of the next watch. idleTimeout is the informer's option.
+func timeoutsAfter(previous Result, idleTimeout time.Duration) watchTimeouts {
+	idleTimeout = max(idleTimeout, minIdleTimeout)
+	if previous.Outcome == Failed || previous.Outcome == Silent {
+		idleTimeout = min(idleTimeout, idleTimeoutAfterFailure)
+	}
+	regular := regularTimeout(idleTimeout)
+	brief := min(briefWatchTimeout, regular)
+	switch {
+	case previous.Outcome == Paused:
+		return watchTimeouts{brief, idleTimeoutAfterPause}
+	case previous.Outcome == Silent:
+		// The watch might only have been late. A brief watch can be much later and still end in time.
+		return watchTimeouts{brief, idleTimeout}
+	case previous.wasBusy && idleTimeout >= 2*idleTimeoutAfterPause:
+		return watchTimeouts{max(wait.Jitter(busyWatchTimeout, 1), regular), idleTimeout - idleTimeoutAfterPause}
+	}
+	return watchTimeouts{max(regular-previous.lateBy.Truncate(time.Second), brief), idleTimeout}
+}
+
+// regularTimeout returns a server-side timeout in whole seconds that is slightly shorter than
+// idleTimeout. The result is randomized so that informers do not all renew their watches at the
+// same time.
+func regularTimeout(idleTimeout time.Duration) time.Duration {
+	longest, mostJitter := (idleTimeout-idleTimeout/15)/time.Second, idleTimeout/30/time.Second
+	return (longest - rand.N(mostJitter+1)) * time.Second
+}

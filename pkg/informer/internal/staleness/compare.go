@@ -1,0 +1,128 @@
+package staleness
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/informer/internal/revision"
+)
+
+// passedGracePeriod is how long a comparison still waits after the watch has passed the list. It
+// covers a resource whose events do not arrive in the exact order of their resourceVersions.
+const passedGracePeriod = time.Second
+
+var (
+	errStale    = errors.New("the cache differs from a consistent list")
+	errRelisted = errors.New("the informer has relisted during the comparison")
+)
+
+// compare lists the objects once, waits until the store contains every change in that list, and
+// returns the list's resourceVersion. It waits for as long as the watch advances toward the list.
+//
+// compare returns errStale if changes are still missing after the watch has passed the list, or has
+// stood still for the duration patience. It returns errRelisted if a relist prevents that verdict.
+// Any other error comes from the ListFunc or from ctx.
+//
+// It compares individual objects, because waiting for the list's resourceVersion would not work.
+// The store of a rarely changing resource never reaches that resourceVersion. A store that lost an
+// event reaches it despite being stale.
+func (c *Checker) compare(ctx context.Context, patience time.Duration) (listVersion string, _ error) {
+	defer c.tracker.trackDeletions()()
+	completedList, startVersion := c.tracker.Snapshot().completedList, c.position()
+	list, err := c.list(ctx, len(c.cache.Store.ListKeys()))
+	switch {
+	case err != nil:
+		return "", err
+	case list.ResourceVersion == "":
+		return "", nil // the resource is computed for each request, as in metrics.k8s.io
+	case revision.IsOlder(list.ResourceVersion, startVersion):
+		return "", fmt.Errorf("%w: it is newer, so etcd was restored", errStale)
+	}
+
+	missing := c.waitForChanges(ctx, VersionsOf(list.Items), list.ResourceVersion, patience)
+	switch s := c.tracker.Snapshot(); {
+	case ctx.Err() != nil:
+		return "", ctx.Err()
+	case missing == 0:
+		return list.ResourceVersion, nil
+	case s.isListPending || s.completedList != completedList:
+		return "", errRelisted
+	}
+	return "", fmt.Errorf("%w in %d objects", errStale, missing)
+}
+
+// waitForChanges waits as described at compare, and returns the number of objects whose changes
+// have not arrived.
+func (c *Checker) waitForChanges(ctx context.Context, listed Versions, listVersion string, patience time.Duration) int {
+	hasArrived := func(key cache.ObjectName, _ string) bool {
+		item, isStored, _ := c.cache.Store.GetByKey(key.String()) // client-go's store never fails
+		if !isStored {
+			return listed[key] == "" || revision.IsOlder(listVersion, c.tracker.deletionVersion(key))
+		}
+		version := item.(metav1.Object).GetResourceVersion()
+		return version == listed[key] || revision.IsOlder(listVersion, version)
+	}
+
+	var missing Versions
+	position, deadline := "", time.Now().Add(patience)
+	pollUntil(ctx, func() bool {
+		latest := c.position()
+		if maps.DeleteFunc(missing, hasArrived); len(missing) == 0 {
+			// Scan all objects at the start, and again at the end. A late watch can have added an
+			// object that was deleted before the list.
+			missing = VersionsOf(c.cache.Store.List()).differentFrom(listed)
+			maps.DeleteFunc(missing, hasArrived)
+		}
+		if latest != position && revision.IsOlder(latest, listVersion) {
+			position, deadline = latest, time.Now().Add(patience)
+		}
+		hasPassed := latest == listVersion || revision.IsOlder(listVersion, latest)
+		if hasPassed && time.Until(deadline) > passedGracePeriod {
+			deadline = time.Now().Add(passedGracePeriod)
+		}
+		return len(missing) == 0 || !time.Now().Before(deadline)
+	})
+	return len(missing)
+}
+
+// position returns the resourceVersion up to which the store has received changes.
+func (c *Checker) position() string {
+	// The store knows its resourceVersion only with client-go's feature gate AtomicFIFO.
+	return cmp.Or(c.cache.Store.LastStoreSyncResourceVersion(), c.cache.ReflectorVersion())
+}
+
+// Versions maps object keys to resourceVersions. An empty string means that the object does not
+// exist.
+type Versions map[cache.ObjectName]string
+
+// VersionsOf returns the key and resourceVersion of each item. Every item must implement
+// metav1.Object.
+func VersionsOf[T any](items []T) Versions {
+	v := make(Versions, len(items))
+	for _, item := range items {
+		o := any(item).(metav1.Object)
+		v[cache.MetaObjectToName(o)] = o.GetResourceVersion()
+	}
+	return v
+}
+
+// differentFrom returns the entries of v whose resourceVersion is different in other. A key that
+// exists only in other is included with an empty resourceVersion.
+func (v Versions) differentFrom(other Versions) Versions {
+	different := Versions{}
+	for _, keys := range []Versions{v, other} {
+		for key := range keys {
+			if v[key] != other[key] {
+				different[key] = v[key]
+			}
+		}
+	}
+	return different
+}
