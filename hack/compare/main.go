@@ -4,7 +4,7 @@
 //	make compare                                       # all parts
 //	make compare ARGS="-webapps 200 -rounds 1 job"     # flags, then the parts to run
 //
-// The parts are lifecycle, job, growth, informer and shards. In each round, every contender (an
+// The parts are lifecycle, job, growth, informer, churn and shards. In each round, every contender (an
 // implementation that is measured) runs once as a new process. Each measurement is logged to stderr. Markdown
 // tables go to stdout. They show the median and the range over all rounds, for each figure and for
 // the ratio of Steadwatch to each other contender. docs/performance.md explains the figures.
@@ -29,6 +29,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strconv"
 	"time"
 
 	"k8s.io/client-go/kubernetes"
@@ -41,9 +42,10 @@ import (
 const ours = "steadwatch"
 
 var (
-	rounds       = flag.Int("rounds", 3, "all but growth: how often to measure each contender")
-	contenders   = flag.String("contenders", "", "job, growth: any of steadwatch,update,apply (default: all; growth omits apply)")
-	profiles     = flag.String("profiles", "", "job, growth: directory for profiles of steadwatch; distorts the results")
+	rounds     = flag.Int("rounds", 3, "all but growth and churn: how often to measure each contender")
+	contenders = flag.String("contenders", "", "job, growth: any of steadwatch,update,apply (default: all; growth omits apply); "+
+		"churn: any of steadwatch,client-go,ListerWatcher")
+	profiles     = flag.String("profiles", "", "job, growth, churn: directory for profiles of steadwatch; distorts the results")
 	applications = flag.Int("applications", 15, "lifecycle: number of applications")
 	atOnce       = flag.Int("at-once", 3, "lifecycle: how many applications change at the same time")
 	podDelays    = flag.String("pod-delays", "0s,3s", "lifecycle: how long pods take to start")
@@ -51,7 +53,10 @@ var (
 	idle         = flag.Duration("idle", 5*time.Second, "job: length of the idle phase")
 	sizes        = flag.String("sizes", "1000,3000,10000", "growth: numbers of WebApps")
 	plotFile     = flag.String("plot", "docs/growth.svg", "growth: the .svg or .png file to write")
-	objects      = flag.Int("objects", 20000, "informer: number of Pods, and of custom resources")
+	objects      = flag.Int("objects", 20000, "informer, churn: number of Pods, and of custom resources")
+	changeRate   = flag.Float64("rate", 100, "churn: changes per second")
+	churnFor     = flag.Duration("churn", 8*time.Minute, "churn: how long the Pods change")
+	faults       = flag.String("faults", "none,check,late,narrow,slow,confirm,429", "churn: the faults, which all run at the same time")
 	shardSize    = flag.Int("shard-size", 120, "shards: number of objects in each of the three shards")
 
 	ctx = context.Background()
@@ -59,9 +64,11 @@ var (
 
 func main() {
 	flag.Parse()
-	switch flag.Arg(0) { // this program is also two of the contenders, which it starts as processes
+	switch flag.Arg(0) { // this program is also some of the contenders, which it starts as processes
 	case "run-informer":
 		runInformer(flag.Arg(1), flag.Arg(2))
+	case "run-churn":
+		runChurn(flag.Arg(1), flag.Arg(2), must(strconv.ParseFloat(flag.Arg(3), 64)))
 	case "run-shard":
 		runShard(flag.Arg(1))
 	default:
@@ -72,14 +79,15 @@ func main() {
 // runParts runs the named parts of the comparison, or all of them if there are no names.
 func runParts(names []string) {
 	parts := map[string]func(){
-		"lifecycle": compareLifecycle, "job": compareJob, "growth": compareGrowth, "informer": compareInformers, "shards": compareShards,
+		"lifecycle": compareLifecycle, "job": compareJob, "growth": compareGrowth, "informer": compareInformers,
+		"churn": compareChurn, "shards": compareShards,
 	}
 	if len(names) == 0 {
-		names = []string{"lifecycle", "job", "growth", "informer", "shards"}
+		names = []string{"lifecycle", "job", "growth", "informer", "churn", "shards"}
 	}
 	for _, name := range names {
 		if parts[name] == nil {
-			log.Fatalf("unknown part %q: want flags first, then lifecycle, job, growth, informer or shards", name)
+			log.Fatalf("unknown part %q: want flags first, then lifecycle, job, growth, informer, churn or shards", name)
 		}
 	}
 	describeServers()

@@ -24,6 +24,14 @@ const (
 	editLatency  = "one edit (s)"
 	cpuPerApp    = "CPU per WebApp (ms)"
 	throughput   = "reconciles per second"
+
+	received       = "received (MB)"
+	relists        = "relists"
+	metadataLists  = "metadata lists"
+	trueLag        = "highest true lag (s)"
+	reportedLag    = "highest reported lag (s)"
+	staleTime      = "reported as stale (s)"
+	unreportedTime = "a minute behind, and not reported (s)"
 )
 
 // sample holds the figures that were measured for one contender in one phase of one round.
