@@ -96,6 +96,7 @@ func TestBusyWatchThatStops(t *testing.T) {
 		runInBubble(t, name, func(t *testing.T) {
 			server, i := startBusyInformer(t, 1)
 
+			advance(time.Second) // so that the next probe follows the change
 			server.inject(test.faults(server.connections()[0]))
 			want := server.write(change{name: "a"})
 			advance(idleTimeout + firstBackoff + time.Second)
@@ -152,13 +153,11 @@ func TestLostEventInABusyCacheIsFound(t *testing.T) {
 	for name, test := range map[string]struct {
 		objects, wantIntervals int
 		lost                   change
-		thenQuiet              bool
 	}{
-		"an update":                     {objects: 10, wantIntervals: 1, lost: change{name: "still-0"}},
-		"a creation":                    {objects: 10, wantIntervals: 1, lost: change{name: "new"}},
-		"a deletion":                    {objects: 10, wantIntervals: 1, lost: change{name: "still-0", isDeleted: true}},
-		"a large cache":                 {objects: 5000, wantIntervals: 3, lost: change{name: "still-0"}},
-		"a large cache that goes quiet": {objects: 5000, wantIntervals: 2, lost: change{name: "still-0"}, thenQuiet: true},
+		"an update":     {objects: 10, wantIntervals: 1, lost: change{name: "still-0"}},
+		"a creation":    {objects: 10, wantIntervals: 1, lost: change{name: "new"}},
+		"a deletion":    {objects: 10, wantIntervals: 1, lost: change{name: "still-0", isDeleted: true}},
+		"a large cache": {objects: 5000, wantIntervals: 3, lost: change{name: "still-0"}},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			start := time.Now()
@@ -168,7 +167,6 @@ func TestLostEventInABusyCacheIsFound(t *testing.T) {
 			if test.lost.isDeleted {
 				want = notFound
 			}
-			server.inject(busyFaults{isQuiet: test.thenQuiet})
 
 			advance(time.Duration(test.wantIntervals)*checkInterval - time.Since(start) - time.Second)
 			server.wantRequests(metadataListRequest, 0)
@@ -177,6 +175,51 @@ func TestLostEventInABusyCacheIsFound(t *testing.T) {
 			server.wantRequests(listRequest, 2)
 		})
 	}
+}
+
+func TestDoubtBringsTheCheckOfALargeCacheForward(t *testing.T) {
+	for name, faults := range map[string]func() busyFaults{
+		"the changes end":    func() busyFaults { return busyFaults{isQuiet: true} },
+		"a watch was silent": func() busyFaults { return busyFaults{frozenAt: time.Now()} },
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			server, i := startBusyInformer(t, 5000)
+			advance(time.Second)
+			want := server.write(change{name: "a", isLost: true})
+			server.inject(faults())
+			advance(checkInterval*11/10 + checkDuration)
+			i.wantObject("a", want)
+		})
+	}
+}
+
+func TestVeryLateWatchSurvivesItsRenewal(t *testing.T) {
+	forBothEntryPoints(t, func(_ *testing.T, server *busyServer, wantChangeWithin func(time.Duration)) {
+		for delay := time.Second; delay <= 40*time.Second; delay += time.Second {
+			server.inject(busyFaults{watchDelay: delay})
+			advance(2 * time.Second)
+		}
+		for len(server.received(watchRequest)) < 3 {
+			advance(time.Second)
+		}
+		wantChangeWithin(time.Minute)
+		server.wantRequests(watchRequest, 3)
+	})
+}
+
+func TestBurstsAreNoSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, i := startBusyInformer(t, 1)
+		for pause := 24 * time.Second; pause < 29*time.Second; pause += changeInterval {
+			server.inject(busyFaults{isQuiet: true})
+			advance(pause)
+			server.inject(busyFaults{})
+			advance(40 * time.Second)
+		}
+		if silent, connections := i.Status().SilentWatches, len(server.connections()); silent > 0 || connections > 1 {
+			t.Errorf("got %d silent watches and %d connections, want 0 and 1", silent, connections)
+		}
+	})
 }
 
 // New writes overtake the lost ones after 20 seconds, and the watch then continues without an error.
@@ -210,7 +253,7 @@ func TestLagIsALowerBoundAndIsOnlyReported(t *testing.T) {
 		}
 
 		server.inject(busyFaults{isQuiet: true})
-		advance(11 * time.Second)
+		advance(31 * time.Second)
 		for range 60 {
 			if s := i.Status(); s.Lag != 0 || s.Err != nil {
 				t.Fatalf("got the lag %v and the error %v for a quiet kind, want neither", s.Lag, s.Err)

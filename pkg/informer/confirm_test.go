@@ -228,3 +228,38 @@ func TestConfirmationEndsTheBackoffOfAnOutage(t *testing.T) {
 		})
 	}
 }
+
+// The confirmation waits for a rejected watch, which then delivers an object whose deletion is late.
+func TestConfirmationIgnoresADeletedObjectThatArrivesAfterTheComparison(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, firstThen(widgetList(1), widgetList(3)))
+		server.intercept(respondWith(http.StatusTooManyRequests, "", watchRequest))
+		i := startWidgetInformer(t, server.config(), Options{})
+		accept := make(chan struct{})
+		server.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+			if kindOf(r) == watchRequest {
+				<-accept
+			}
+			return false
+		})
+		advance(firstBackoff)
+
+		i.Confirm()
+		advance(time.Second / 3)
+		close(accept)
+		server.send(event("ADDED", widget("deleted", "u", 2, validSpec)))
+
+		WaitForCacheSync(t.Context(), i.Informer)
+		i.wantObject("deleted", notFound)
+	})
+}
+
+func TestListWithoutAResourceVersionConfirmsByARelist(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, firstThen(widgetList(1, widget("a", "u", 1, validSpec)), `{"kind":"WidgetList"}`))
+		i := startWidgetInformer(t, server.config(), Options{})
+		i.Confirm()
+		WaitForCacheSync(t.Context(), i.Informer)
+		i.wantObject("a", notFound)
+	})
+}

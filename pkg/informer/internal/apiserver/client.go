@@ -17,7 +17,7 @@
 //   - [Client.RunProbes] detects an API server that can no longer reach etcd, and closes the HTTP/2
 //     connection to it within 95 seconds. If the new connection has the same problem,
 //     [Connection.Err] returns an error within another 20 seconds. The error is cleared when a
-//     consistent read succeeds.
+//     consistent read succeeds. Both take longer if the API server was already slow.
 //
 // # Limits
 //

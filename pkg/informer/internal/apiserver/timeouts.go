@@ -20,7 +20,8 @@ import (
 //
 // A quiet watch proves that it works by ending on time, and a busy watch proves it by delivering
 // changes. If a busy watch pauses, either it is broken or the changes have ended. A brief watch
-// finds out which, within the rest of the idle timeout.
+// finds out which, within the rest of the idle timeout. If watches are known to be late, the client
+// also allows for that delay.
 
 const (
 	// minIdleTimeout is the shortest idle timeout that allows a watch to last minWatchDuration. It
@@ -33,6 +34,9 @@ const (
 	// briefWatchTimeout is the shortest timeout with which the API server sends a bookmark.
 	briefWatchTimeout     = 3 * time.Second
 	idleTimeoutAfterPause = 5 * time.Second
+
+	// maxLateness limits how much longer the client waits for a watch that is known to be late.
+	maxLateness = 2 * time.Minute
 
 	// busyWatchTimeout is the API server's own default for a watch. Jitter can double it.
 	busyWatchTimeout = 30 * time.Minute
@@ -62,11 +66,16 @@ type Result struct {
 	Outcome Outcome
 
 	wasBusy bool
-	lateBy  time.Duration // how long after its server-side timeout the watch ended
+	// lateBy is how long after its server-side timeout a watch last ended, in whole seconds.
+	lateBy time.Duration
 }
 
 // watchTimeouts holds the server-side timeout of a watch, and the client's idle timeout.
-type watchTimeouts struct{ server, idle time.Duration }
+type watchTimeouts struct {
+	server, idle time.Duration
+	// extra extends the idle timeout until the first event arrives.
+	extra time.Duration
+}
 
 // isLong reports whether a healthy watch can reach its idle timeout.
 func (t watchTimeouts) isLong() bool { return t.server > t.idle }
@@ -78,17 +87,20 @@ func timeoutsAfter(previous Result, idleTimeout time.Duration) watchTimeouts {
 		idleTimeout = min(idleTimeout, idleTimeoutAfterFailure)
 	}
 	regular := regularTimeout(idleTimeout)
-	brief := min(briefWatchTimeout, regular)
+	brief, lateBy := min(briefWatchTimeout, regular), min(previous.lateBy, maxLateness)
 	switch {
 	case previous.Outcome == Paused:
-		return watchTimeouts{brief, idleTimeoutAfterPause}
+		return watchTimeouts{server: brief, idle: idleTimeoutAfterPause + lateBy}
 	case previous.Outcome == Silent:
 		// The watch might only have been late. A brief watch can be much later and still end in time.
-		return watchTimeouts{brief, idleTimeout}
+		return watchTimeouts{server: brief, idle: idleTimeout}
 	case previous.wasBusy && idleTimeout >= 2*idleTimeoutAfterPause:
-		return watchTimeouts{max(wait.Jitter(busyWatchTimeout, 1), regular), idleTimeout - idleTimeoutAfterPause}
+		long := max(wait.Jitter(busyWatchTimeout, 1), regular)
+		return watchTimeouts{server: long, idle: idleTimeout - idleTimeoutAfterPause, extra: lateBy}
 	}
-	return watchTimeouts{max(regular-previous.lateBy.Truncate(time.Second), brief), idleTimeout}
+	// End a late watch sooner. If that is not enough, wait longer for its end.
+	sooner := min(lateBy, regular-brief)
+	return watchTimeouts{server: regular - sooner, idle: idleTimeout + lateBy - sooner}
 }
 
 // regularTimeout returns a server-side timeout in whole seconds that is slightly shorter than

@@ -79,7 +79,7 @@ func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout tim
 // open sends the request of w.
 func (c Client) open(ctx context.Context, w *Watch, o metav1.ListOptions) error {
 	var isOpen atomic.Bool
-	ctx, w.idle = startIdleTimer(ctx, w.timeouts.idle, func(expired *idleTimer) {
+	ctx, w.idle = startIdleTimer(ctx, w.timeouts.idle+w.timeouts.extra, func(expired *idleTimer) {
 		if isPaused := isOpen.Load() && w.timeouts.isLong(); !isPaused {
 			c.Connection.closeSilent(expired)
 		}
@@ -125,6 +125,7 @@ func (w *Watch) Next() (watch.EventType, wire.Raw, error) {
 	eventType, raw, err := w.events.Next()
 	if err == nil && eventType != watch.Error {
 		w.delivered.Store(true)
+		w.idle.timeout = w.timeouts.idle
 		if eventType != watch.Bookmark {
 			w.changes.Add(1)
 		}
@@ -139,7 +140,7 @@ func (w *Watch) Close() Result {
 	duration := time.Since(w.start)
 	switch {
 	case w.timeouts.isLong() && w.idle.expired.Load():
-		return Result{Outcome: Paused}
+		return Result{Outcome: Paused, lateBy: w.timeouts.extra}
 	case w.wasSilent():
 		return Result{Outcome: Silent}
 	case !w.delivered.Load() && duration < minWatchDuration:
@@ -148,7 +149,7 @@ func (w *Watch) Close() Result {
 	return Result{
 		Outcome: Worked,
 		wasBusy: w.changes.Load() >= max(minBusyChanges, int64(duration/busyInterval)),
-		lateBy:  max(duration-w.timeouts.server, 0),
+		lateBy:  max(duration-w.timeouts.server, 0).Truncate(time.Second),
 	}
 }
 

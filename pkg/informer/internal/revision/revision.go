@@ -11,3 +11,9 @@ func IsOlder(version, than string) bool {
 	order, err := resourceversion.CompareResourceVersion(version, than)
 	return err == nil && order < 0
 }
+
+// IsComparable reports whether version is a number. An aggregated API server can use other values.
+func IsComparable(version string) bool {
+	_, err := resourceversion.CompareResourceVersion(version, version)
+	return err == nil
+}

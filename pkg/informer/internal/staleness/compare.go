@@ -8,6 +8,7 @@ import (
 	"maps"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
@@ -19,29 +20,29 @@ import (
 const passedGracePeriod = time.Second
 
 var (
-	errStale    = errors.New("the cache differs from a consistent list")
-	errRelisted = errors.New("the informer has relisted during the comparison")
+	errStale        = errors.New("the cache differs from a consistent list")
+	errInconclusive = errors.New("the comparison cannot tell whether an event was lost")
 )
 
 // compare lists the objects once, waits until the store contains every change in that list, and
 // returns the list's resourceVersion. It waits for as long as the watch advances toward the list.
 //
 // compare returns errStale if changes are still missing after the watch has passed the list, or has
-// stood still for the duration patience. It returns errRelisted if a relist prevents that verdict.
-// Any other error comes from the ListFunc or from ctx.
+// stood still for the duration patience. It returns errInconclusive if they can be missing for
+// another reason. Any other error comes from the ListFunc or from ctx.
 //
 // It compares individual objects, because waiting for the list's resourceVersion would not work.
 // The store of a rarely changing resource never reaches that resourceVersion. A store that lost an
 // event reaches it despite being stale.
 func (c *Checker) compare(ctx context.Context, patience time.Duration) (listVersion string, _ error) {
 	defer c.tracker.trackDeletions()()
-	completedList, startVersion := c.tracker.Snapshot().completedList, c.position()
+	before, startVersion := c.tracker.Snapshot(), c.position()
 	list, err := c.list(ctx, len(c.cache.Store.ListKeys()))
 	switch {
 	case err != nil:
 		return "", err
 	case list.ResourceVersion == "":
-		return "", nil // the resource is computed for each request, as in metrics.k8s.io
+		return "", errInconclusive // the resource is computed for each request, as in metrics.k8s.io
 	case revision.IsOlder(list.ResourceVersion, startVersion):
 		return "", fmt.Errorf("%w: it is newer, so etcd was restored", errStale)
 	}
@@ -52,8 +53,12 @@ func (c *Checker) compare(ctx context.Context, patience time.Duration) (listVers
 		return "", ctx.Err()
 	case missing == 0:
 		return list.ResourceVersion, nil
-	case s.isListPending || s.completedList != completedList:
-		return "", errRelisted
+	case s.isListPending || s.completedList != before.completedList:
+		return "", errInconclusive // a relist does not report its deletions
+	case apierrors.IsTooManyRequests(s.RequestErr):
+		return "", errInconclusive // the watch is in backoff
+	case s.LastChange != before.LastChange && !revision.IsComparable(list.ResourceVersion):
+		return "", errInconclusive // the changes can be newer than the list
 	}
 	return "", fmt.Errorf("%w in %d objects", errStale, missing)
 }

@@ -65,6 +65,9 @@ func (c *Checker) confirm(ctx context.Context) bool {
 	case apierrors.IsNotFound(err):
 		// If an optional resource is not served, there are no objects that the cache could miss.
 		return true
+	case err == nil:
+		// Record the list now, so that a late event cannot add a deleted object during the wait.
+		c.tracker.recordConfirmation(listVersion)
 	}
 
 	isSettled := func() bool {
@@ -75,7 +78,6 @@ func (c *Checker) confirm(ctx context.Context) bool {
 	briefly, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if err == nil && pollUntil(briefly, isSettled) {
-		c.tracker.recordConfirmation(listVersion)
 		return true
 	}
 	klog.FromContext(ctx).Info("Cache is behind, relisting")
