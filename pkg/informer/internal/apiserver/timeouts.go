@@ -64,10 +64,10 @@ const (
 // Result describes a watch that has ended. The zero value describes a quiet watch that worked.
 type Result struct {
 	Outcome Outcome
+	// LateBy is how long after its server-side timeout a watch last ended, in whole seconds.
+	LateBy time.Duration
 
 	wasBusy bool
-	// lateBy is how long after its server-side timeout a watch last ended, in whole seconds.
-	lateBy time.Duration
 }
 
 // watchTimeouts holds the server-side timeout of a watch, and the client's idle timeout.
@@ -87,7 +87,7 @@ func timeoutsAfter(previous Result, idleTimeout time.Duration) watchTimeouts {
 		idleTimeout = min(idleTimeout, idleTimeoutAfterFailure)
 	}
 	regular := regularTimeout(idleTimeout)
-	brief, lateBy := min(briefWatchTimeout, regular), min(previous.lateBy, maxLateness)
+	brief, lateBy := min(briefWatchTimeout, regular), previous.LateBy
 	switch {
 	case previous.Outcome == Paused:
 		return watchTimeouts{server: brief, idle: idleTimeoutAfterPause + lateBy}

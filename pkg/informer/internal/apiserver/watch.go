@@ -140,7 +140,7 @@ func (w *Watch) Close() Result {
 	duration := time.Since(w.start)
 	switch {
 	case w.timeouts.isLong() && w.idle.expired.Load():
-		return Result{Outcome: Paused, lateBy: w.timeouts.extra}
+		return Result{Outcome: Paused, LateBy: w.timeouts.extra}
 	case w.wasSilent():
 		return Result{Outcome: Silent}
 	case !w.delivered.Load() && duration < minWatchDuration:
@@ -149,7 +149,7 @@ func (w *Watch) Close() Result {
 	return Result{
 		Outcome: Worked,
 		wasBusy: w.changes.Load() >= max(minBusyChanges, int64(duration/busyInterval)),
-		lateBy:  max(duration-w.timeouts.server, 0).Truncate(time.Second),
+		LateBy:  min(max(duration-w.timeouts.server, 0), maxLateness).Truncate(time.Second),
 	}
 }
 

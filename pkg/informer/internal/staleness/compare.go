@@ -47,6 +47,8 @@ func (c *Checker) compare(ctx context.Context, patience time.Duration) (listVers
 		return "", fmt.Errorf("%w: it is newer, so etcd was restored", errStale)
 	}
 
+	// A change can have to wait for the late end of one watch, and then arrive late in the next.
+	patience += 2 * before.lateBy
 	missing := c.waitForChanges(ctx, VersionsOf(list.Items), list.ResourceVersion, patience)
 	switch s := c.tracker.Snapshot(); {
 	case ctx.Err() != nil:
@@ -55,8 +57,8 @@ func (c *Checker) compare(ctx context.Context, patience time.Duration) (listVers
 		return list.ResourceVersion, nil
 	case s.isListPending || s.completedList != before.completedList:
 		return "", errInconclusive // a relist does not report its deletions
-	case apierrors.IsTooManyRequests(s.RequestErr):
-		return "", errInconclusive // the watch is in backoff
+	case apierrors.IsTooManyRequests(s.RequestErr), s.FailedWatches > 0:
+		return "", errInconclusive // the next watch can still deliver the changes
 	case s.LastChange != before.LastChange && !revision.IsComparable(list.ResourceVersion):
 		return "", errInconclusive // the changes can be newer than the list
 	}
