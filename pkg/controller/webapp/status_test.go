@@ -18,7 +18,7 @@ func TestMissingConfigMapIsReportedWithTheWayOut(t *testing.T) {
 
 	got := readyState(app, observed{dependencies: c.lookUpDependencies(app)})
 
-	want := status.Waiting("ConfigMapMissing", `ConfigMap "settings" does not exist. Create what is missing, or change the spec.`)
+	want := status.DependenciesNotFound("ConfigMapMissing", `ConfigMap "settings" does not exist`)
 	if got != want {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -1,7 +1,11 @@
-// Package roundtrip adapts a function to http.RoundTripper.
+// Package roundtrip contains the building blocks that several HTTP transports share.
 package roundtrip
 
-import "net/http"
+import (
+	"context"
+	"io"
+	"net/http"
+)
 
 // Func is an adapter that allows an ordinary function to be used as an http.RoundTripper. It is the
 // client-side equivalent of http.HandlerFunc.
@@ -9,3 +13,19 @@ type Func func(*http.Request) (*http.Response, error)
 
 // RoundTrip calls f.
 func (f Func) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// CancelOnClose returns a body that cancels the context of its request when it is closed. The
+// context must not be canceled earlier, because that would interrupt reading the body.
+func CancelOnClose(body io.ReadCloser, cancel context.CancelFunc) io.ReadCloser {
+	return cancelingBody{body, cancel}
+}
+
+type cancelingBody struct {
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+func (b cancelingBody) Close() error {
+	defer b.cancel()
+	return b.ReadCloser.Close()
+}

@@ -24,7 +24,10 @@ type fakeClient struct {
 	}
 }
 
-func (c *fakeClient) UpdateStatus(_ context.Context, app *v1alpha1.WebApp, _ metav1.UpdateOptions) (*v1alpha1.WebApp, error) {
+func (c *fakeClient) UpdateStatus(ctx context.Context, app *v1alpha1.WebApp, _ metav1.UpdateOptions) (*v1alpha1.WebApp, error) {
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
 	c.requests = append(c.requests, "update status")
 	c.updated = app
 	return &v1alpha1.WebApp{}, c.err

@@ -44,7 +44,10 @@ package status
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"fmt"
+	"net"
 	"regexp"
 	"strconv"
 	"strings"
@@ -65,28 +68,41 @@ const (
 	dependenciesReady = "DependenciesReady"
 )
 
+// The reasons with which FromError reports an error that a retry might fix.
+const (
+	reasonError   = "ReconcileError"
+	reasonTimeout = "Timeout"
+)
+
 // State is the result of a reconcile, with a CamelCase reason and a message for users. States are
 // comparable.
 type State struct {
 	condition       string // the type of the condition that is True, or "" for Waiting
 	reason, message string
+	lacksDependency bool // the State comes from DependenciesNotFound
 }
 
 // Ready returns the State for an object that matches its spec.
-func Ready(reason, message string) State { return State{ready, reason, message} }
+func Ready(reason, message string) State {
+	return State{condition: ready, reason: reason, message: message}
+}
 
 // Progressing returns the State for an object that is expected to become Ready without
 // intervention, for example during a rollout.
-func Progressing(reason, message string) State { return State{progressing, reason, message} }
+func Progressing(reason, message string) State {
+	return State{condition: progressing, reason: reason, message: message}
+}
 
 // Waiting returns the State for an object that is blocked until another object is created or
 // changed, which can happen at any moment.
-func Waiting(reason, message string) State { return State{"", reason, message} }
+func Waiting(reason, message string) State { return State{reason: reason, message: message} }
 
 // Degraded returns the State for an object that cannot become Ready until a user intervenes.
 // Deployment tools can fail a release as soon as they see this state. If the object only lacks a
 // dependency that the same release might still create, use Waiting instead.
-func Degraded(reason, message string) State { return State{degraded, reason, message} }
+func Degraded(reason, message string) State {
+	return State{condition: degraded, reason: reason, message: message}
+}
 
 // DependenciesNotFound returns a Waiting State that reports missing dependencies. Pass one message
 // for each missing object. If there are no messages, it returns the zero State, which tells [Set]
@@ -95,7 +111,9 @@ func DependenciesNotFound(reason string, messages ...string) State {
 	if len(messages) == 0 {
 		return State{}
 	}
-	return Waiting(reason, strings.Join(messages, ", ")+". Create what is missing, or change the spec.")
+	s := Waiting(reason, strings.Join(messages, ", ")+". Create what is missing, or change the spec.")
+	s.lacksDependency = true
+	return s
 }
 
 // FromError returns the State for an object whose reconcile failed with err. err must not be nil.
@@ -107,7 +125,7 @@ func DependenciesNotFound(reason string, messages ...string) State {
 //   - The result of the error's own State method, if none of the above applies and the error has a
 //     method "State() State". For example, package child returns such an error for a child that is
 //     being deleted.
-//   - Progressing for all other errors.
+//   - Progressing for all other errors. The reason is Timeout or ReconcileError.
 //
 // Only an Invalid error or an error with a State method can supply its own reason. All other errors
 // map to fixed reasons, so that alerts can select them.
@@ -132,7 +150,10 @@ func FromError(err error) State {
 	if errors.As(err, &own) {
 		return own.State()
 	}
-	return Progressing("ReconcileError", message)
+	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() || errors.Is(err, context.DeadlineExceeded) {
+		return Progressing(reasonTimeout, message)
+	}
+	return Progressing(reasonError, message)
 }
 
 // fromForbidden returns the State for a Forbidden error with the given message. It inspects the
@@ -145,7 +166,7 @@ func fromForbidden(original string) State {
 		return Waiting("PermissionDenied", message)
 	case strings.Contains(original, "status unknown for quota"):
 		// The ResourceQuota was just created, and its usage is not computed yet.
-		return Progressing("ReconcileError", message)
+		return Progressing(reasonError, message)
 	default: // an admission plugin or webhook rejected the object
 		return Degraded("Forbidden", message)
 	}
@@ -167,12 +188,16 @@ var validReason = regexp.MustCompile(`^[A-Za-z]([A-Za-z0-9_,:]{0,126}[A-Za-z0-9_
 // Set updates conditions to reflect the State s, and records generation as their
 // observedGeneration. s determines the Ready, Progressing, Degraded and Stalled conditions.
 // Conditions of other types are kept. DependenciesReady is False if one of the optional
-// dependencies is not the zero State. See [DependenciesNotFound].
+// dependencies is not the zero State, or if s itself comes from [DependenciesNotFound].
 //
-// Set sanitizes the messages, and replaces an invalid reason with "Unknown". Otherwise the API
-// server could reject the whole status update, and the object would keep its outdated status.
+// Set sanitizes the messages. It replaces an invalid reason with "Unknown", and says so in the
+// message. Otherwise the API server could reject the whole status update, and the object would keep
+// its outdated status.
 func Set(conditions *[]metav1.Condition, generation int64, s State, dependencies ...State) {
 	missing := cmp.Or(dependencies...)
+	if s.lacksDependency {
+		missing = cmp.Or(missing, s)
+	}
 	set := func(conditionType string, isTrue bool, reason, message string) {
 		c := metav1.Condition{Type: conditionType, Status: metav1.ConditionFalse, ObservedGeneration: generation,
 			Reason: reason, Message: Sanitize(message)}
@@ -181,6 +206,7 @@ func Set(conditions *[]metav1.Condition, generation int64, s State, dependencies
 		}
 		if !validReason.MatchString(reason) {
 			c.Reason = "Unknown"
+			c.Message = Sanitize(strings.TrimSpace(fmt.Sprintf("The reason %.40q must be one CamelCase word. %s", reason, message)))
 		}
 		meta.SetStatusCondition(conditions, c)
 	}

@@ -113,11 +113,20 @@ func TestSetTurnsAStateIntoConditions(t *testing.T) {
 				"DependenciesReady=False SecretMissing: " + missingMessage,
 			},
 		},
+		"a state for a missing dependency also sets DependenciesReady": {
+			state: status.DependenciesNotFound("NoKey", "no key"),
+			want: []string{
+				"Ready=False NoKey: no key. Create what is missing, or change the spec.",
+				"Progressing=False NoKey",
+				"Degraded=False AsExpected",
+				"DependenciesReady=False NoKey: no key. Create what is missing, or change the spec.",
+			},
+		},
 		"an invalid reason is replaced": {
 			state: status.Ready("not CamelCase", ""),
 			want: []string{
-				"Ready=True Unknown",
-				"Progressing=False Unknown",
+				`Ready=True Unknown: The reason "not CamelCase" must be one CamelCase word.`,
+				`Progressing=False Unknown: The reason "not CamelCase" must be one CamelCase word.`,
 				"Degraded=False AsExpected",
 				"DependenciesReady=True DependenciesFound",
 			},
@@ -306,7 +315,7 @@ func TestSetMakesValidConditionsFromUntrustedText(t *testing.T) {
 			if !utf8.ValidString(got) || strings.ContainsFunc(got, func(r rune) bool { return !unicode.IsPrint(r) }) {
 				t.Errorf("got message %q, want only printable UTF-8", got)
 			}
-			if !strings.HasPrefix(got, "start ") || !strings.HasSuffix(got, " cause") {
+			if !strings.Contains(got, " word. start ") || !strings.HasSuffix(got, " cause") {
 				t.Errorf("got message %q, want it to keep its first and its last word", got)
 			}
 			if again := status.Sanitize(got); again != got {

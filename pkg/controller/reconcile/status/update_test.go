@@ -1,10 +1,12 @@
 package status_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -41,6 +43,7 @@ func recorded(events *record.FakeRecorder) []string {
 func TestUpdateWritesChangesAndRecordsTransitionsOfReady(t *testing.T) {
 	ready := conditionsOf(status.Ready("Available", "2 pods run"))
 	progressing := conditionsOf(status.Progressing("RollingOut", "1 of 2 pods"))
+	failing := conditionsOf(status.FromError(errors.New("refused")))
 	paused := conditionsOf(status.Degraded("Paused", "resume it"))
 
 	for name, test := range map[string]struct {
@@ -63,6 +66,12 @@ func TestUpdateWritesChangesAndRecordsTransitionsOfReady(t *testing.T) {
 		},
 		"Progressing is no Event": {
 			before: ready, after: progressing, wantWrite: true,
+		},
+		"an error is a Warning": {
+			before: ready, after: failing, wantWrite: true, wantEvents: []string{"Warning ReconcileError refused"},
+		},
+		"the next error is no Event": {
+			before: failing, after: conditionsOf(status.FromError(errors.New("reset"))), wantWrite: true,
 		},
 		"Degraded is a Warning": {
 			before: ready, after: paused, wantWrite: true, wantEvents: []string{"Warning Paused resume it"},
@@ -119,6 +128,17 @@ func TestUpdateWritesChangesAndRecordsTransitionsOfReady(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestUpdateWritesAfterADeadlineButNotAfterACancellation(t *testing.T) {
+	for timeout, want := range map[time.Duration]error{0: nil, time.Hour: context.Canceled} {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		cancel()
+		err := status.Update(ctx, &fakeClient{}, &record.FakeRecorder{}, newApp(nil), func(app *v1alpha1.WebApp) { app.Status.Image = "a" })
+		if !errors.Is(err, want) {
+			t.Errorf("after %v: got the error %v, want %v", ctx.Err(), err, want)
+		}
 	}
 }
 

@@ -13,8 +13,8 @@
 // # Limits
 //
 //   - A process becomes the leader at most once. After it loses the Lease, it must exit.
-//   - Leadership is checked only when a request is sent. The API server can still apply a write
-//     that is in flight when the deadline passes.
+//   - A write that is in flight when the deadline passes is canceled, but the API server can
+//     still apply it.
 package election
 
 import (
@@ -23,7 +23,6 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -74,7 +73,9 @@ type Election struct {
 	lock    *timedLock
 	labels  leaseLabels
 	elected chan struct{}
-	stopped atomic.Bool
+	// term is canceled when the Lease is lost, or when the Election is stopped.
+	term    context.Context
+	endTerm context.CancelFunc
 }
 
 // New returns an Election that uses the given Lease. This process identifies itself as "<host
@@ -88,6 +89,7 @@ func New(config *rest.Config, lease cache.ObjectName, leaseDuration time.Duratio
 	}
 	e := &Election{elected: make(chan struct{})}
 	e.lock = newTimedLock(labeledLock{LeaseLock: leaseLock, labels: &e.labels}, timing.renewDeadline)
+	e.term, e.endTerm = context.WithCancel(e.lock.lost)
 	e.elector, err = leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
 		Name:            lease.Name,
 		Lock:            e.lock,
@@ -129,6 +131,7 @@ func newLeaseLock(config *rest.Config, lease cache.ObjectName, requestTimeout ti
 func Disabled() *Election {
 	// The timedLock wraps nil, because there is no elector that would use it.
 	e := &Election{lock: newTimedLock(nil, 0), elected: make(chan struct{})}
+	e.term, e.endTerm = context.WithCancel(e.lock.lost)
 	close(e.elected)
 	return e
 }
@@ -143,7 +146,7 @@ func (e *Election) Start(ctx context.Context) (stop func()) {
 		running.Go(func() { e.elector.Run(ctx) })
 	}
 	return func() {
-		e.stopped.Store(true)
+		e.endTerm()
 		cancel()
 		running.Wait()
 	}
@@ -155,14 +158,14 @@ func (e *Election) Elected() <-chan struct{} { return e.elected }
 // Lost returns a channel that is closed when this process loses the Lease. This happens when the
 // renew deadline passes, when another process is found to hold the Lease, or when Abandon is
 // called.
-func (e *Election) Lost() <-chan struct{} { return e.lock.lost }
+func (e *Election) Lost() <-chan struct{} { return e.lock.lost.Done() }
 
 // IsLeader reports whether this process is the leader and is therefore allowed to reconcile and
 // write. It compares the renew deadline with the current time on every call. The result is thus
 // correct even right after a suspended process resumes, when the Lost channel might not be closed
 // yet.
 func (e *Election) IsLeader() bool {
-	if e.stopped.Load() {
+	if e.term.Err() != nil {
 		return false
 	}
 	return e.elector == nil || e.lock.isHeld()

@@ -2,7 +2,6 @@ package election
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,9 +20,9 @@ type timedLock struct {
 	resourcelock.Interface
 	renewDeadline time.Duration
 
-	// lost is closed when the deadline passes, when another process is found to hold the Lease, or
-	// when abandon is called.
-	lost    chan struct{}
+	// lost is canceled when the deadline passes, when another process is found to hold the Lease,
+	// or when abandon is called.
+	lost    context.Context
 	abandon func()
 
 	deadline atomic.Pointer[time.Time] // nil until the Lease is acquired
@@ -32,15 +31,15 @@ type timedLock struct {
 }
 
 func newTimedLock(lock resourcelock.Interface, renewDeadline time.Duration) *timedLock {
-	lost := make(chan struct{})
-	return &timedLock{Interface: lock, renewDeadline: renewDeadline, lost: lost, abandon: sync.OnceFunc(func() { close(lost) })}
+	lost, abandon := context.WithCancel(context.Background())
+	return &timedLock{Interface: lock, renewDeadline: renewDeadline, lost: lost, abandon: abandon}
 }
 
 func (l *timedLock) isHeld() bool { return l.deadline.Load() != nil && !l.isLost() }
 
 func (l *timedLock) isLost() bool {
 	select {
-	case <-l.lost:
+	case <-l.lost.Done():
 		return true
 	default:
 		// Check the clock too, because the timer can fire late.

@@ -1,14 +1,18 @@
 package election
 
 import (
+	"context"
 	"errors"
 	"net/http"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 var errNotLeader = errors.New("this process is not the leader")
 
 // RejectNonLeaderWrites wraps a transport so that write requests fail while this process is not the
-// leader. Every request other than GET counts as a write. Pass this method to rest.Config.Wrap.
+// leader. A write that is still waiting for its response when the leadership ends is canceled.
+// Every request other than GET counts as a write. Pass this method to rest.Config.Wrap.
 func (e *Election) RejectNonLeaderWrites(next http.RoundTripper) http.RoundTripper {
 	return leaderOnlyTransport{election: e, next: next}
 }
@@ -19,11 +23,23 @@ type leaderOnlyTransport struct {
 }
 
 func (t leaderOnlyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method == http.MethodGet || t.election.IsLeader() {
+	if r.Method == http.MethodGet {
 		return t.next.RoundTrip(r)
 	}
-	if r.Body != nil {
-		r.Body.Close() // a RoundTripper must close the body even if it fails
+	if !t.election.IsLeader() {
+		if r.Body != nil {
+			r.Body.Close() // a RoundTripper must close the body even if it fails
+		}
+		return nil, errNotLeader
 	}
-	return nil, errNotLeader
+	ctx, cancel := context.WithCancel(r.Context())
+	stopWatching := context.AfterFunc(t.election.term, cancel)
+	defer stopWatching()
+	response, err := t.next.RoundTrip(r.WithContext(ctx))
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	response.Body = roundtrip.CancelOnClose(response.Body, cancel)
+	return response, nil
 }
