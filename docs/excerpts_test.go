@@ -11,8 +11,9 @@ import (
 // Every block of Go in the tutorials must be quoted from the examples, which are compiled and tested.
 func TestExcerptsMatchTheExamples(t *testing.T) {
 	sources := read(t, "examples/*.go") + read(t, "examples/*/main.go") + read(t, "examples/*/sweep_test.go") +
-		read(t, "../pkg/controller/reconcile/child/recipes_system_test.go")
-	for _, page := range []string{"by-hand.md", "embed.md", "pipeline.md", "platforms.md", "sweep.md"} {
+		read(t, "examples/billing/*.go") + read(t, "../pkg/controller/reconcile/child/recipes_system_test.go") +
+		read(t, "../pkg/controller/applicationroute/dependencies.go")
+	for _, page := range []string{"by-hand.md", "embed.md", "external-system.md", "pipeline.md", "platforms.md", "sweep.md"} {
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
 		if len(blocks) == 0 {
 			t.Errorf("%s: got no block of Go, want at least one", page)

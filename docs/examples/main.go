@@ -34,6 +34,7 @@ type clients struct {
 func main() {
 	options := manager.NewOptions(name, flag.CommandLine)
 	billingURL := flag.String("billing-url", "http://billing", "base URL of the billing system")
+	billingSecret := flag.String("billing-secret", "", "name of the Secret in the namespace platform that holds the billing token")
 	klog.InitFlags(nil)
 	flag.Parse()
 
@@ -45,8 +46,12 @@ func main() {
 		kube:    kubernetes.NewForConfigOrDie(m.Config),
 		example: versioned.NewForConfigOrDie(m.Config),
 		events:  m.NewRecorder(scheme.Scheme),
-		billing: billing.Client{URL: *billingURL},
 	}
+	accounts := billing.Client{URL: *billingURL}
+	if *billingSecret != "" {
+		accounts.Token = tokenFrom(c.kube.CoreV1().Secrets(name), *billingSecret)
+	}
+	c.billing = accounts
 	ctx := context.Background()
 	// Retry Tenants more slowly than the default, to reduce the load on the billing system during
 	// an outage.

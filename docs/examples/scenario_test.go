@@ -166,6 +166,50 @@ func TestClusterScopedOwner(t *testing.T) {
 	}
 }
 
+// This test follows docs/external-system.md.
+func TestBillingStopsAnswering(t *testing.T) {
+	c := install(t, plane.ForTest(t))
+	var token atomic.Pointer[string]
+	rotateToken := func(value string) {
+		token.Store(&value)
+		const secret = "{apiVersion: v1, kind: Secret, metadata: {name: billing, namespace: platform}, stringData: {token: %s}}"
+		must(t, c.Apply(t.Context(), fmt.Appendf(nil, secret, value)))
+	}
+	rotateToken("first")
+	var hangs atomic.Bool
+	p := c.start("--billing-secret=billing", serveBilling(t, func(w http.ResponseWriter, r *http.Request) {
+		if hangs.Load() {
+			<-r.Context().Done()
+		} else if r.Header.Get("Authorization") != "Bearer "+*token.Load() {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	c.apply("Tenant", "{name: staying}", "{namespaces: [], pods: 1}")
+	c.apply("Tenant", "{name: leaving}", "{namespaces: [], pods: 1}")
+	p.WaitForReady(tenantResource)
+	p.waitFor(p.DebugAddress+"/debug/explain?kind=tenant&key=staying", "requeued in [45]m")
+
+	t.Log("During the outage, both Tenants report it, the finalizer stays, and the quotas still work.")
+	hangs.Store(true)
+	c.apply("Tenant", "{name: staying}", "{namespaces: [NS], pods: 2}")
+	c.delete(tenantPath + "leaving")
+	c.waitFor(quotaPath+"staying", `"pods":"2"`)
+	c.waitFor(tenantPath+"staying", `"reason":"Timeout","status":"False","type":"Ready"`)
+	c.waitFor(tenantPath+"leaving", `"reason":"Timeout","status":"False","type":"Ready"`)
+	c.waitFor("/api/v1/namespaces/default/events", `"reason":"Timeout"[^}]*staying[^}]*}[^}]*"type":"Warning"`)
+	p.waitForMetricAbove(`steadwatch_failing_objects{controller="tenant"}`, 1)
+	p.waitFor(p.DebugAddress+"/debug/explain?kind=tenant&key=staying", "^retrying: .*deadline exceeded")
+
+	t.Log("Afterward, both recover by themselves, with a new token.")
+	rotateToken("second")
+	hangs.Store(false)
+	c.waitFor(tenantPath+"leaving", notFound)
+	c.waitFor(tenantPath+"staying", "Provisioned")
+
+	c.delete(tenantPath + "staying") // other tests share the control plane
+	c.waitFor(tenantPath+"staying", notFound)
+}
+
 func TestStandbyTakesOver(t *testing.T) {
 	c := install(t, plane.ForTest(t))
 	leader := c.start("--watch-canary-interval=1s")

@@ -101,7 +101,8 @@ func addSettingFlags(flags *flag.FlagSet) *manager.Options {
 	managerFlags := new(flag.FlagSet)
 	settings := manager.NewOptions("simulate", managerFlags)
 	for _, name := range []string{
-		"workers", "reconcile-timeout", "retry-base-delay", "retry-max-delay", "queue-share-high", "queue-share-normal", "queue-share-low",
+		"workers", "workers-per-namespace", "reconcile-timeout", "retry-base-delay", "retry-max-delay",
+		"queue-share-high", "queue-share-normal", "queue-share-low",
 	} {
 		f := managerFlags.Lookup(name)
 		flags.Var(f.Value, name, f.Usage+" (same as the manager's flag)")

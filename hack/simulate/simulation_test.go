@@ -20,7 +20,7 @@ func TestReport(t *testing.T) {
 	tests := []struct{ name, args, want string }{
 		{
 			name: "a backlog",
-			args: "--keys count=100,takes=1s --workers 2 --duration 100s --edit-interval 0",
+			args: "--keys count=100,takes=1s --workers 2 --workers-per-namespace 2 --duration 100s --edit-interval 0",
 			want: `1m40s with --workers=2 client-go Steadwatch
 --keys count=100,takes=1s
  all converged after 50s 50s
@@ -41,7 +41,7 @@ func TestReport(t *testing.T) {
 		{
 			name: "periodic keys, and edits that find a free worker",
 			args: "--keys count=2,takes=1s,every=9s --duration 95s",
-			want: `1m35s with --workers=4 client-go Steadwatch
+			want: `1m35s with --workers=5 client-go Steadwatch
 --keys count=2,takes=1s,every=9s
  all converged after 1s 1s
  longest interval between two reconciles 10s 10s
@@ -57,7 +57,7 @@ edits: 9
 			// client-go's backoff is 5 ms × (2^n - 1) after n failures, so its 15th attempt is at 82 s.
 			name: "an error that asks for a delay",
 			args: "--keys count=1,takes=1ms,outage=50s,retry-after=20s --duration 100s --edit-interval 0",
-			want: `1m40s with --workers=4 client-go Steadwatch
+			want: `1m40s with --workers=5 client-go Steadwatch
 --keys count=1,takes=1ms,outage=50s,retry-after=20s
  all converged, after the end of the outage 32s 10s
  reconciles 15 4

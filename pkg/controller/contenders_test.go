@@ -19,7 +19,7 @@ type addFunc func(cache.ObjectName, Priority)
 
 // withRun runs a Queue with the default options.
 func withRun(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
-	q := NewQueue("", Options{Workers: workers})
+	q := NewQueue("", Options{Workers: workers, WorkersPerNamespace: workers}) // as many as the others have
 	run(t, q, reconcile)
 	return q.AddWithPriority
 }

@@ -39,9 +39,9 @@
 //   - Hot loops are detected only if the controller uses the Queue's event handlers, Run or
 //     ProcessNextItem, and [RecordWrites]. docs/queue.md lists the loops that are not detected.
 //   - A reconcile that never returns blocks its own key until the process exits.
-//   - A running reconcile is never interrupted for another key, and no worker is kept in reserve.
-//     Slow keys can occupy all workers while nothing else is queued. Even a key with High priority
-//     then waits until a worker is free.
+//   - A running reconcile is never interrupted for another key. One namespace leaves a worker free
+//     (see Options.WorkersPerNamespace), but slow keys that are cluster-scoped or in two namespaces
+//     can occupy all workers. Even a key with High priority then waits until a worker is free.
 //   - Keys with the same namespace and priority are processed first in, first out, even if some of
 //     them are slow. All cluster-scoped keys count as one namespace.
 package controller

@@ -37,9 +37,21 @@ type Entry struct {
 	Priority Priority
 	// Last is the outcome of the key's most recent reconcile.
 	Last Outcome
+	// Abandoned is true if the key's reconcile is still running, but no longer holds a worker. That
+	// happens 30 seconds after the deadline.
+	Abandoned bool
 
 	isBatched bool // Due is the end of a batch
 }
+
+// Hangs reports whether the key's reconciles exceed Options.ReconcileTimeout: either the running
+// reconcile has passed its deadline, or the previous reconcile timed out.
+func (e Entry) Hangs() bool {
+	return e.State == StateProcessing && time.Now().After(e.Due) || e.Last.Type == OutcomeTimeout
+}
+
+// HoldsWorker reports whether a worker is waiting for the key's reconcile.
+func (e Entry) HoldsWorker() bool { return e.State == StateProcessing && !e.Abandoned }
 
 // Describe returns a short phrase that says what the key is doing or waiting for, such as "requeued
 // in 5s, or on the next event".

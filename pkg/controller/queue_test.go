@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -287,5 +288,29 @@ func BenchmarkQueue(b *testing.B) {
 		}
 		measure("ours", NewQueue("", Options{}))
 		measure("client-go", workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]()))
+	}
+}
+
+// BenchmarkRun measures the whole path of a key, with the default workers and their limit.
+func BenchmarkRun(b *testing.B) {
+	for _, namespaces := range []int{1, 10_000} {
+		b.Run(fmt.Sprint("namespaces=", namespaces), func(b *testing.B) {
+			keys := make([]cache.ObjectName, 20_000)
+			for n := range keys {
+				keys[n] = key(fmt.Sprint("ns-", n%namespaces), fmt.Sprint("name-", n))
+			}
+			var pending, running sync.WaitGroup
+			q := NewQueue("", Options{OnReconcile: func(Outcome) { pending.Done() }})
+			running.Go(func() { _ = q.Run(b.Context(), returning(nil)) }) // the options are valid
+			b.Cleanup(running.Wait)
+			for b.Loop() {
+				pending.Add(len(keys))
+				for _, k := range keys {
+					q.Add(k)
+				}
+				pending.Wait()
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(keys)), "ns/key")
+		})
 	}
 }

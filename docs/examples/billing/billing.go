@@ -16,8 +16,12 @@ type Accounts interface {
 }
 
 // Client implements Accounts over HTTP. Its methods return an error if a request takes longer than
-// a minute, or if the response status is not 200.
-type Client struct{ URL string }
+// 10 seconds, or if the response status is not 200.
+type Client struct {
+	URL string
+	// Token, if set, returns the bearer token for a request.
+	Token func(context.Context) (string, error)
+}
 
 // Open opens the tenant's account by sending a PUT request to URL/tenant.
 func (c Client) Open(ctx context.Context, tenant string) error {
@@ -30,12 +34,20 @@ func (c Client) Close(ctx context.Context, tenant string) error {
 }
 
 func (c Client) send(ctx context.Context, method, tenant string) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, c.URL+"/"+tenant, nil)
 	if err != nil {
 		return err
 	}
-	client := http.Client{Timeout: time.Minute}
-	response, err := client.Do(request)
+	if c.Token != nil {
+		token, err := c.Token(ctx)
+		if err != nil {
+			return err
+		}
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err
 	}

@@ -62,6 +62,11 @@ rules:
   resources: [leases]
   resourceNames: [platform-canary]
   verbs: [list, watch]
+# The token for the billing system
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [billing]
+  verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

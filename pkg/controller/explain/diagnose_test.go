@@ -218,7 +218,8 @@ func TestDiagnoseFailedReconcile(t *testing.T) {
 			name:   "a timeout",
 			app:    webApp("web"),
 			result: controller.OutcomeTimeout, reason: "reconcile timed out",
-			want: diagnosis{Verdict: broken, Stage: atWorker, Why: "reconcile timed out", Do: doReadLog},
+			want: diagnosis{Verdict: broken, Stage: atWorker, Why: "reconcile timed out",
+				Do: "Check the systems that the controller calls. /debug/pprof/goroutine?debug=2 shows what the reconciles wait for."},
 		},
 	}
 	for _, test := range tests {
@@ -351,7 +352,7 @@ func TestConvergedAndProgressingNeedEvidence(t *testing.T) {
 		app.Generation, app.Status.ObservedGeneration = 2, test.observed
 		key := cache.ObjectName{Name: "web"}
 		s := &snapshot{needsReconcile: test.needsReconcile, entries: map[cache.ObjectName]controller.Entry{key: {State: test.state}}}
-		s.queue = stall.NewQueueState(time.Now(), time.Minute, nil, nil)
+		s.queue = stall.NewQueueState(time.Now(), controller.Options{Workers: 1, ReconcileTimeout: time.Minute}, nil, nil)
 		if got := s.diagnose(key, app, diagnosis{}); got.Verdict != test.want {
 			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Why, test.want)
 		}

@@ -248,7 +248,7 @@ func TestQueueText(t *testing.T) {
 	tests := []struct{ name, query, want string }{
 		{
 			name: "all keys, by state",
-			want: `webapps.platform.tejo.dev: 1 processing on 4 workers, 2 queued, 1 delayed
+			want: `webapps.platform.tejo.dev: 1 processing on 5 workers, 2 queued, 1 delayed
 Processing  Normal  prod/running    running for 5s
 Queued      High    test/edited     has waited for a worker for 5s
 Queued      Low     cluster-scoped  has waited for a worker for 5s
@@ -259,7 +259,7 @@ Idle        Normal  prod/invalid    enqueued on the next event             bad s
 		{
 			name:  "one namespace, with the cluster-scoped keys",
 			query: "namespace=test",
-			want: `webapps.platform.tejo.dev: 0 processing on 4 workers, 2 queued, 0 delayed
+			want: `webapps.platform.tejo.dev: 0 processing on 5 workers, 2 queued, 0 delayed
 Queued  High  test/edited     has waited for a worker for 5s
 Queued  Low   cluster-scoped  has waited for a worker for 5s
 `,

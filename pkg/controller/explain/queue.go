@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/stall"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
@@ -98,8 +99,6 @@ func (q queueSummary) keyTable() string {
 // competitors describes the other keys in a work queue that compete with one waiting key for the
 // workers.
 type competitors struct {
-	// running holds the keys that the workers are processing now.
-	running []controller.Entry
 	// ahead counts the keys with the same priority and namespace that were queued earlier.
 	ahead int
 	// otherNamespaces holds the other namespaces that have queued keys with the same priority.
@@ -111,9 +110,6 @@ type competitors struct {
 func (s *snapshot) competitorsOf(own controller.Entry) competitors {
 	c := competitors{otherNamespaces: sets.New[string](), otherPriorities: map[controller.Priority]int{}}
 	for _, e := range s.entries {
-		if e.State == controller.StateProcessing {
-			c.running = append(c.running, e)
-		}
 		if e.State != controller.StateQueued {
 			continue
 		}
@@ -152,20 +148,49 @@ func (s *snapshot) queueStep(key cache.ObjectName, recent []controller.Outcome, 
 				pluralize(n, "key"), priority, shares[priority]))
 		}
 	}
-	if len(c.running) > 0 {
-		lines = append(lines, "the workers are held by "+describeRunning(c.running))
+	if len(s.running) > 0 {
+		lines = append(lines, s.describeHolders(key))
 	}
-	if u := recentUsage(recent, c.running, func(cache.ObjectName) bool { return true }); len(u.Namespaces) > 0 {
+	if u := recentUsage(recent, s.running, func(cache.ObjectName) bool { return true }); len(u.Namespaces) > 0 {
 		top := u.Namespaces[0]
 		lines = append(lines, fmt.Sprintf("%s used %d%% of the worker time in the last %s", top.Name, top.Percent, round(u.Period)))
 	}
 	return strings.Join(lines, "\n")
 }
 
+// describeHolders names the reconciles that a queued key is behind. s.running must not be empty.
+func (s *snapshot) describeHolders(key cache.ObjectName) string {
+	own := slices.DeleteFunc(slices.Clone(s.running), func(e controller.Entry) bool { return e.Key.Namespace != key.Namespace })
+	if limit := s.options.WorkersPerNamespace; key.Namespace != "" && len(own) == limit && limit < s.options.Workers {
+		return fmt.Sprintf("its namespace is at its limit of %s, held by %s", pluralize(limit, "worker"), describeRunning(own))
+	}
+	return "the workers are held by " + describeRunning(s.running)
+}
+
+// noticeableDelay is how long a key must have run or waited before that determines its verdict.
+const noticeableDelay = 10 * time.Second
+
+// diagnoseDelay reports a reconcile that has been running for a while, or a key that waits behind
+// such reconciles. The object's status can be out of date in both cases. Otherwise, it returns the
+// zero diagnosis.
+func (s *snapshot) diagnoseDelay(e controller.Entry) diagnosis {
+	d := diagnosis{Verdict: progressing, Since: e.Since}
+	switch {
+	case e.State == controller.StateProcessing && time.Since(e.Since) >= noticeableDelay:
+		d.Stage, d.Why = atWorker, "its reconcile has been "+e.Describe()
+	case e.State == controller.StateQueued && len(s.running) > 0 && time.Since(s.running[0].Since) >= noticeableDelay:
+		d.Stage, d.Why = atQueue, "it "+e.Describe()+", because "+s.describeHolders(e.Key)
+	default:
+		return diagnosis{}
+	}
+	_, advice := stall.Worker.Describe()
+	d.Do = fmt.Sprintf("A reconcile is canceled after %s. %s", s.options.ReconcileTimeout, advice)
+	return d
+}
+
 // describeRunning lists the keys of the three longest-running reconciles with their durations,
-// followed by the number of remaining reconciles. It sorts running in place.
+// followed by the number of remaining reconciles. running must be sorted, oldest first.
 func describeRunning(running []controller.Entry) string {
-	slices.SortFunc(running, func(a, b controller.Entry) int { return a.Since.Compare(b.Since) })
 	var names []string
 	for _, e := range running[:min(len(running), 3)] {
 		names = append(names, fmt.Sprintf("%s (%s)", status.Sanitize(e.Key.String()), round(time.Since(e.Since))))

@@ -63,6 +63,8 @@ func (o *Options) bindLeaseFlags(flags *flag.FlagSet) {
 
 func (o *Options) bindQueueFlags(flags *flag.FlagSet) {
 	flags.IntVar(&o.Workers, "workers", o.Workers, "number of concurrent reconciles per controller")
+	flags.IntVar(&o.WorkersPerNamespace, "workers-per-namespace", 0,
+		"number of a controller's workers that one namespace can hold (default: all but one)")
 	flags.DurationVar(&o.ReconcileTimeout, "reconcile-timeout", o.ReconcileTimeout, "how long a reconcile can run before it is canceled")
 	flags.DurationVar(&o.RetryBaseDelay, "retry-base-delay", o.RetryBaseDelay,
 		"delay before the first retry of a failed reconcile, which doubles after each further failure")

@@ -24,7 +24,7 @@ func TestDefaultOptions(t *testing.T) {
 		LeaseDuration:        30 * time.Second,
 		CanaryInterval:       time.Minute,
 		CanaryUnhealthyAfter: 5 * time.Minute,
-		Workers:              4,
+		Workers:              5,
 		ReconcileTimeout:     15 * time.Minute,
 		RetryBaseDelay:       100 * time.Millisecond,
 		RetryMaxDelay:        30 * time.Second,

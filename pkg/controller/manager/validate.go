@@ -54,6 +54,8 @@ func (o *Options) validateQueue() error {
 	switch {
 	case o.Workers <= 0:
 		return errors.New("--workers: want more than 0")
+	case o.WorkersPerNamespace < 0:
+		return errors.New("--workers-per-namespace: want more than 0, or 0 for the default")
 	case o.ReconcileTimeout <= 0:
 		return errors.New("--reconcile-timeout: want more than 0")
 	case o.RetryBaseDelay <= 0:

@@ -41,7 +41,8 @@ var Stages = []Stage{Cache, Queue, Worker, Status}
 
 // Describe says what has happened to an object whose change is stuck at s, and what to do about it.
 func (s Stage) Describe() (why, advice string) {
-	const findTheHang = "The controller's log shows where reconciles are blocked. Save the log, then restart the controller."
+	const findTheHang = "Check the systems that the controller calls. " +
+		"/debug/pprof/goroutine?debug=2 shows what the reconciles wait for."
 	switch s {
 	case Cache:
 		return "its latest change is cached, but no event handler has enqueued it",
@@ -50,7 +51,7 @@ func (s Stage) Describe() (why, advice string) {
 	case Queue:
 		return "it is queued, but no worker finishes a reconcile", findTheHang
 	case Worker:
-		return "its reconcile ignores the deadline", findTheHang
+		return "its reconcile hangs", findTheHang
 	}
 	return "its status describes an older generation, and no reconcile is pending",
 		"Write the observed generation in every reconcile. A reconcile that waits on purpose must return RequeueAfter and a Reason. " +
@@ -61,23 +62,28 @@ func (s Stage) Describe() (why, advice string) {
 type QueueState struct {
 	now     time.Time
 	timeout time.Duration
-	// isBlocked is true if a reconcile hangs, and no reconcile has ended within the timeout.
+	// isBlocked is true if no worker is free, a reconcile hangs, and every reconcile that has ended
+	// within the timeout has timed out. A namespace that is at its limit does not block the queue.
 	isBlocked bool
 }
 
-// NewQueueState summarizes a queue's reconcile timeout, Entries and Recent outcomes.
-func NewQueueState(now time.Time, timeout time.Duration, entries []controller.Entry, recent []controller.Outcome) QueueState {
-	q := QueueState{now: now, timeout: timeout}
-	hasEndedRecently := func(o controller.Outcome) bool { return !q.isOverdue(o.StartTime.Add(o.Duration)) }
-	q.isBlocked = slices.ContainsFunc(entries, q.isHanging) && !slices.ContainsFunc(recent, hasEndedRecently)
+// NewQueueState summarizes a queue's Options, Entries and Recent outcomes.
+func NewQueueState(now time.Time, options controller.Options, entries []controller.Entry, recent []controller.Outcome) QueueState {
+	q := QueueState{now: now, timeout: options.ReconcileTimeout}
+	free := options.Workers
+	for _, e := range entries {
+		if e.HoldsWorker() {
+			free--
+		}
+	}
+	isProgress := func(o controller.Outcome) bool {
+		return o.Type != controller.OutcomeTimeout && !q.isOverdue(o.StartTime.Add(o.Duration))
+	}
+	q.isBlocked = free <= 0 && slices.ContainsFunc(entries, controller.Entry.Hangs) && !slices.ContainsFunc(recent, isProgress)
 	return q
 }
 
 func (q QueueState) isOverdue(since time.Time) bool { return q.now.Sub(since)-overdueAfter > q.timeout }
-
-func (q QueueState) isHanging(e controller.Entry) bool {
-	return e.State == controller.StateProcessing && q.isOverdue(e.Since)
-}
 
 // Object describes how far the latest spec of an object has come. The zero value describes an
 // object that needs nothing, or a key without an object.
@@ -96,7 +102,7 @@ type Object struct {
 // stage for long enough to raise an alarm. e is the object's entry in the queue, or the zero value.
 func Check(q QueueState, e controller.Entry, o Object) (_ Stage, isStalled bool) {
 	switch {
-	case q.isHanging(e):
+	case e.Hangs():
 		return Worker, true
 	case e.State == controller.StateQueued && q.isBlocked && q.isOverdue(e.Since):
 		return Queue, true

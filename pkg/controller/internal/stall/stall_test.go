@@ -14,12 +14,15 @@ func TestCheck(t *testing.T) {
 	after := func(last controller.Outcome) controller.Entry {
 		return controller.Entry{State: controller.StateDelayed, Due: now.Add(time.Hour), Last: last}
 	}
-	hanging := controller.Entry{State: controller.StateProcessing, Since: ago(17)}
+	hanging := controller.Entry{State: controller.StateProcessing, Since: ago(17), Due: ago(2)}
+	slow := controller.Entry{State: controller.StateProcessing, Since: ago(14), Due: ago(-1)}
 	queued := controller.Entry{State: controller.StateQueued, Since: ago(60)}
 	ignored, outdated := Object{NeedsReconcile: true, Since: ago(6)}, Object{HasOutdatedStatus: true, Since: ago(6)}
+	timedOut := after(controller.Outcome{Type: controller.OutcomeTimeout})
 	failure := controller.Outcome{Type: controller.OutcomeError, ConsecutiveFailures: 1}
 	for name, test := range map[string]struct {
 		entry, other controller.Entry
+		spareWorkers int
 		lastEnd      time.Time
 		object       Object
 		want         Stage
@@ -36,7 +39,9 @@ func TestCheck(t *testing.T) {
 		"the workers have just started":   {entry: queued, object: ignored},
 		"a backlog beside a hanging key":  {entry: queued, other: hanging, lastEnd: ago(15), object: ignored},
 		"no reconcile ends":               {entry: queued, other: hanging, lastEnd: ago(17), want: Queue, wantStalled: true},
-		"a slow reconcile":                {entry: controller.Entry{State: controller.StateProcessing, Since: ago(15)}, object: ignored},
+		"only its namespace is blocked":   {entry: queued, other: hanging, lastEnd: ago(17), spareWorkers: 1},
+		"a timeout":                       {entry: timedOut, want: Worker, wantStalled: true},
+		"a slow reconcile":                {entry: slow, object: ignored},
 		"a hanging reconcile":             {entry: hanging, want: Worker, wantStalled: true},
 		"the status is late":              {object: Object{HasOutdatedStatus: true, Since: ago(4)}, want: Status},
 		"the status stays behind":         {object: outdated, want: Status, wantStalled: true},
@@ -44,12 +49,14 @@ func TestCheck(t *testing.T) {
 		"the reconcile says why it waits": {entry: after(controller.Outcome{Reason: "backup"}), object: outdated},
 		"the reconcile fails":             {entry: after(failure), object: outdated},
 	} {
-		q := NewQueueState(now, 15*time.Minute, []controller.Entry{test.entry, test.other}, []controller.Outcome{{StartTime: test.lastEnd}})
+		options := controller.Options{Workers: 1 + test.spareWorkers, ReconcileTimeout: 15 * time.Minute}
+		q := NewQueueState(now, options, []controller.Entry{test.entry, test.other}, []controller.Outcome{{StartTime: test.lastEnd}})
 		if got, isStalled := Check(q, test.entry, test.object); got != test.want || isStalled != test.wantStalled {
 			t.Errorf("%s: got %q and %t, want %q and %t", name, got, isStalled, test.want, test.wantStalled)
 		}
 	}
-	if got, _ := Check(NewQueueState(now, math.MaxInt64, nil, nil), hanging, Object{}); got != "" {
+	unlimited := NewQueueState(now, controller.Options{ReconcileTimeout: math.MaxInt64}, []controller.Entry{hanging}, nil)
+	if got, _ := Check(unlimited, queued, Object{}); got != "" {
 		t.Errorf("with the largest timeout: got %q, want no stage", got)
 	}
 }
