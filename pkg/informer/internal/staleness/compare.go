@@ -47,8 +47,6 @@ func (c *Checker) compare(ctx context.Context, patience time.Duration) (listVers
 		return "", fmt.Errorf("%w: it is newer, so etcd was restored", errStale)
 	}
 
-	// A change can have to wait for the late end of one watch, and then arrive late in the next.
-	patience += 2 * before.lateBy
 	missing := c.waitForChanges(ctx, VersionsOf(list.Items), list.ResourceVersion, patience)
 	switch s := c.tracker.Snapshot(); {
 	case ctx.Err() != nil:
@@ -78,7 +76,7 @@ func (c *Checker) waitForChanges(ctx context.Context, listed Versions, listVersi
 	}
 
 	var missing Versions
-	position, deadline := "", time.Now().Add(patience)
+	position, advancedAt, passedAt := "", time.Now(), time.Time{}
 	pollUntil(ctx, func() bool {
 		latest := c.position()
 		if maps.DeleteFunc(missing, hasArrived); len(missing) == 0 {
@@ -88,13 +86,14 @@ func (c *Checker) waitForChanges(ctx context.Context, listed Versions, listVersi
 			maps.DeleteFunc(missing, hasArrived)
 		}
 		if latest != position && revision.IsOlder(latest, listVersion) {
-			position, deadline = latest, time.Now().Add(patience)
+			position, advancedAt = latest, time.Now()
 		}
-		hasPassed := latest == listVersion || revision.IsOlder(listVersion, latest)
-		if hasPassed && time.Until(deadline) > passedGracePeriod {
-			deadline = time.Now().Add(passedGracePeriod)
+		if latest == listVersion || revision.IsOlder(listVersion, latest) {
+			passedAt = cmp.Or(passedAt, time.Now())
+			return len(missing) == 0 || time.Since(passedAt) >= passedGracePeriod
 		}
-		return len(missing) == 0 || !time.Now().Before(deadline)
+		// A change can have to wait for the late end of one watch, and then arrive late in the next.
+		return len(missing) == 0 || time.Since(advancedAt) >= patience+2*c.tracker.Snapshot().lateBy
 	})
 	return len(missing)
 }
