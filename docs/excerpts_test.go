@@ -31,8 +31,8 @@ func TestExcerptsMatchTheExamples(t *testing.T) {
 func TestDiffsMatchTheMigratedOperators(t *testing.T) {
 	source := read(t, "../hack/e2e/migrate/operators_test.go")
 	diffs := regexp.MustCompile("(?s)```diff(\n.*?)```").FindAllStringSubmatch(read(t, "migrate.md"), -1)
-	if len(diffs) != 3 {
-		t.Errorf("got %d diffs, want one for each of three kinds of operators", len(diffs))
+	if len(diffs) != 5 {
+		t.Errorf("got %d diffs, want one for each of five kinds of operators", len(diffs))
 	}
 	for _, diff := range diffs {
 		after := regexp.MustCompile(`(?m)^-.*\n|^[+ ]`).ReplaceAllString(diff[1], "")

@@ -1,6 +1,7 @@
 package informer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -22,9 +23,14 @@ type busyServer struct {
 }
 
 type change struct {
-	name              string
+	name, uid         string // the default UID is the name
 	isDeleted, isLost bool
 	at                time.Time
+}
+
+// widget returns the changed Widget as JSON.
+func (c change) widget(version int) string {
+	return widget(c.name, cmp.Or(c.uid, c.name), version, "{}")
 }
 
 type busyFaults struct {
@@ -33,6 +39,7 @@ type busyFaults struct {
 	watchDelay   time.Duration // applies to the events of a watch, and to its end
 	listDuration time.Duration // of a metadata list
 	frozenAt     time.Time     // the watches that were opened earlier are silent
+	expiredAt    time.Time     // the watches that were opened earlier end with 410 Gone
 	deadAddress  string        // the connection of this client address responds only to pings
 }
 
@@ -112,7 +119,7 @@ func (s *busyServer) serve(w http.ResponseWriter, r *http.Request) bool {
 		}
 		items := map[string]string{}
 		for n, c := range history {
-			if items[c.name] = widget(c.name, c.name, n+1, "{}"); c.isDeleted {
+			if items[c.name] = c.widget(n + 1); c.isDeleted {
 				delete(items, c.name)
 			}
 		}
@@ -127,6 +134,10 @@ func (s *busyServer) replay(w http.ResponseWriter, r *http.Request) {
 	w.(http.Flusher).Flush()
 	for opened := time.Now(); sleepUnlessDone(r.Context(), changeInterval); w.(http.Flusher).Flush() {
 		history, faults := s.state()
+		if opened.Before(faults.expiredAt) {
+			fmt.Fprint(w, event("ERROR", `{"apiVersion":"v1","kind":"Status","status":"Failure","reason":"Expired","code":410}`))
+			return
+		}
 		sent := time.Now().Add(-faults.watchDelay) // what the server sent at that time arrives now
 		if opened.Before(faults.frozenAt) || r.RemoteAddr == faults.deadAddress || sent.Before(opened) {
 			continue
@@ -137,7 +148,7 @@ func (s *busyServer) replay(w http.ResponseWriter, r *http.Request) {
 				eventType = "DELETED"
 			}
 			if !c.isLost {
-				fmt.Fprint(w, event(eventType, widget(c.name, c.name, version+1, "{}")))
+				fmt.Fprint(w, event(eventType, c.widget(version+1)))
 			}
 		}
 		if sent.Sub(opened) >= timeout {

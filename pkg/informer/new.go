@@ -3,6 +3,7 @@ package informer
 import (
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -61,13 +62,16 @@ func NewForNamespaces(config *rest.Config, example Object, resource schema.Group
 			informers = append(informers, i)
 		}
 	}
+	for _, i := range informers {
+		o.Monitor.add(i)
+	}
 	return informers, nil
 }
 
 // connect validates the options and creates the connection to the API server, without sending a
 // request. It is the only step of the constructors that can fail.
 func connect(config *rest.Config, resource schema.GroupVersionResource, o Options) (*apiserver.Connection, error) {
-	if err := o.validate(); err != nil {
+	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("informer for %v: %w", resource.GroupResource(), err)
 	}
 	connection, err := apiserver.Connect(config, resource.GroupVersion())
@@ -110,8 +114,11 @@ func newInformer(source *listWatch, config *rest.Config, o Options) *Informer {
 	if o.NotifyUndecodable {
 		i.toHandlerObject = source.decoder.metadataIfUndecodable
 	}
-	i.onStart = func(ctx context.Context) { o.Monitor.add(ctx, i, config) }
+	i.onStart = func(ctx context.Context) { o.Monitor.onStart(ctx, i, config) }
 
+	i.indexers = cache.Indexers{}
+	maps.Copy(i.indexers, o.Indexers)
+	i.indexers[cache.NamespaceIndex] = cache.MetaNamespaceIndexFunc
 	indexers := i.callbacks.guardIndexes(o.Indexers)
 	indexers[cache.NamespaceIndex], indexers[undecodableIndex] = cache.MetaNamespaceIndexFunc, indexUndecodable
 	// client-go needs the ListerWatcher before it creates the store, but our ListerWatcher needs
@@ -123,6 +130,7 @@ func newInformer(source *listWatch, config *rest.Config, o Options) *Informer {
 		ObjectDescription: i.describe(),
 		ResyncPeriod:      o.ResyncPeriod,
 		Indexers:          indexers,
+		Identifier:        o.InformerName.WithResource(source.resource),
 	})
 	i.store = i.sharedIndexInformer.GetIndexer()
 	i.assumed = assume.New(i.store)

@@ -39,7 +39,7 @@ func (i *Informer) Start(ctx context.Context) (stopped <-chan struct{}) {
 	return done
 }
 
-// markStarted marks the informer as started and adds it to its Monitor. It returns the context to
+// markStarted marks the informer as started and notifies its Monitor. It returns the context to
 // pass to run, which carries the informer's logger. If the informer was already started,
 // markStarted does nothing and isFirst is false.
 func (i *Informer) markStarted(ctx context.Context) (_ context.Context, isFirst bool) {
@@ -102,7 +102,7 @@ func (i *Informer) CheckConsistency() { i.checker.RequestCheck() }
 // of the cache. Confirm does nothing if the informer has not started, because the initial list
 // gives the same guarantee.
 func (i *Informer) Confirm() {
-	if i.hasStarted() {
+	if i.HasStarted() {
 		i.checker.Confirm()
 	}
 }

@@ -71,6 +71,7 @@ func (o Options) validateForListerWatcher() error {
 	}{
 		{"Indexers", len(o.Indexers) > 0, "pass the indexers to client-go's informer"},
 		{"ResyncPeriod", o.ResyncPeriod != 0, "pass the period to client-go's informer"},
+		{"InformerName", o.InformerName != nil, "pass the name to client-go's informer"},
 		{"Optional", o.Optional, useNew},
 		{"NotifyUndecodable", o.NotifyUndecodable, useNew},
 		{"Monitor", o.Monitor != nil, useNew},

@@ -52,6 +52,7 @@ func TestListerWatcherRejectsOptionsWithoutEffect(t *testing.T) {
 		"NotifyUndecodable":        {NotifyUndecodable: true},
 		"Monitor":                  {Monitor: &Monitor{}},
 		"ResyncPeriod":             {ResyncPeriod: 1},
+		"InformerName":             {InformerName: &cache.InformerName{}},
 		"ConsistencyCheckInterval": {ConsistencyCheckInterval: 1},
 	}
 	for field := range reflect.TypeFor[Options]().Fields() {

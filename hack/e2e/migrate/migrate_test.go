@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -16,14 +17,21 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// forEachOperator runs a test for each kind of operator, in parallel.
-func forEachOperator(t *testing.T, test func(*fixture, func(environment) (operator, error))) {
-	t.Parallel()
-	for name, newOperator := range map[string]func(environment) (operator, error){
+type operators map[string]func(environment) (operator, error)
+
+var (
+	typedOperators = operators{
 		"controller-runtime": withControllerRuntime,
 		"generated factory":  withGeneratedFactory,
 		"no factory":         withoutFactory,
-	} {
+	}
+	untypedOperators = operators{"dynamic factory": withDynamicFactory, "metadata factory": withMetadataFactory}
+)
+
+// run runs a test for each of the operators, in parallel.
+func (all operators) run(t *testing.T, test func(*fixture, func(environment) (operator, error))) {
+	t.Parallel()
+	for name, newOperator := range all {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(newFixture(t), newOperator)
@@ -33,7 +41,7 @@ func forEachOperator(t *testing.T, test func(*fixture, func(environment) (operat
 
 // The object is there before the start, so no replica has a last good version.
 func TestUndecodableObjectIsReported(t *testing.T) {
-	forEachOperator(t, func(f *fixture, newOperator func(environment) (operator, error)) {
+	typedOperators.run(t, func(f *fixture, newOperator func(environment) (operator, error)) {
 		f.storeFoo("good", "1")
 		f.storeFoo("bad", `"many"`)
 
@@ -64,13 +72,17 @@ func TestUndecodableObjectIsReported(t *testing.T) {
 		f.storeFoo("bad", "2")
 		f.waitForMetric(p, "undecodable_objects", "0")
 		f.waitForList(p, "bad", "good")
+		_, err := p.completeList(f.Context())
+		f.must(err)
 		f.waitForOneEvent() // only one, although two replicas have seen the object
 	})
 }
 
 // This test waits for the default idle timeout of 30 seconds.
 func TestSilentWatchIsCounted(t *testing.T) {
-	forEachOperator(t, func(f *fixture, newOperator func(environment) (operator, error)) {
+	all := maps.Clone(typedOperators)
+	maps.Copy(all, untypedOperators)
+	all.run(t, func(f *fixture, newOperator func(environment) (operator, error)) {
 		p := f.start(newOperator)
 		f.waitForMetric(p, "stale", "0")
 		f.storeFoo("early", "1") // only an open watch can deliver it
@@ -89,7 +101,7 @@ func TestSilentWatchIsCounted(t *testing.T) {
 func (f *fixture) waitForList(p process, want ...string) {
 	f.Helper()
 	poll.Eventually(f, "the list of Foos", func() error {
-		got, err := p.completeList(f.Context())
+		got, err := p.list(f.Context())
 		if err != nil {
 			return err
 		}

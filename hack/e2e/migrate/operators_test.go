@@ -1,4 +1,4 @@
-// docs/migrate.md quotes this file, which migrates three kinds of operators to the informers. The
+// docs/migrate.md quotes this file, which migrates each kind of operator to the informers. The
 // variables at the start of each function exist so that the quoted lines read as they would in an
 // operator's main function.
 
@@ -13,20 +13,21 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/dynamic/dynamicinformer"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	ctrl "sigs.k8s.io/controller-runtime"
 	ctrlcache "sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
+	informermetrics "github.com/steadwatch/steadwatch/pkg/informer/metrics"
+
 	api "example.com/platform/apis/example/v1"
 	"example.com/platform/generated/clientset/versioned"
 	"example.com/platform/generated/informers/externalversions"
 	listers "example.com/platform/generated/listers/example/v1"
-
-	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
-	informermetrics "github.com/steadwatch/steadwatch/pkg/informer/metrics"
 )
 
 var fooResource = api.SchemeGroupVersion.WithResource("foos")
@@ -124,6 +125,43 @@ func withoutFactory(e environment) (operator, error) {
 		return nil
 	}
 	return operator{monitor, run, namesFrom(listers.NewFooLister(foos.GetIndexer()))}, nil
+}
+
+func withDynamicFactory(e environment) (operator, error) {
+	config, registry, namespace := e.config, e.registry, e.namespace
+
+	monitor := &informer.Monitor{EventSource: "my-operator"}
+	registry.MustRegister(informermetrics.NewCollector(monitor))
+	factory, err := adapter.NewDynamicFactory(config, informer.Options{Namespace: namespace, ResyncPeriod: time.Hour, Monitor: monitor})
+	return requestAfterStart(factory, monitor), err
+}
+
+func withMetadataFactory(e environment) (operator, error) {
+	config, namespace, monitor := e.config, e.namespace, &informer.Monitor{}
+	e.registry.MustRegister(informermetrics.NewCollector(monitor))
+
+	factory, err := adapter.NewMetadataFactory(config, informer.Options{Namespace: namespace, ResyncPeriod: time.Hour, Monitor: monitor})
+	return requestAfterStart(factory, monitor), err
+}
+
+// requestAfterStart returns an operator that learns about Foos only when its factory already runs.
+func requestAfterStart(factory dynamicinformer.DynamicSharedInformerFactory, monitor *informer.Monitor) operator {
+	run := func(ctx context.Context) error {
+		factory.Start(ctx.Done())
+		factory.ForResource(fooResource)
+		factory.Start(ctx.Done())
+		<-ctx.Done()
+		factory.Shutdown()
+		return nil
+	}
+	list := func(context.Context) (names []string, _ error) {
+		foos, err := factory.ForResource(fooResource).Lister().List(labels.Everything())
+		for _, foo := range foos {
+			names = append(names, foo.(metav1.Object).GetName())
+		}
+		return names, err
+	}
+	return operator{monitor, run, list}
 }
 
 func namesFrom(lister listers.FooLister) func(context.Context) ([]string, error) {

@@ -20,9 +20,9 @@ import (
 // same type as example. Call it before you request an informer or a lister for that type from the
 // factory.
 //
-// The factory's listers, namespace, selectors, resync period and transform keep working. A
-// namespace or a selector in o can only restrict the cached objects further. As in the factory, the
-// namespace is ignored for a cluster-scoped kind.
+// The factory's listers, namespace, selectors, resync period, transform and informer name keep
+// working. A namespace or a selector in o can only restrict the cached objects further. As in the
+// factory, the namespace is ignored for a cluster-scoped kind.
 //
 // Register returns an error and leaves the factory unchanged in the following cases:
 //
@@ -38,27 +38,22 @@ func Register[C any, F ~func(C, time.Duration) cache.SharedIndexInformer](factor
 	if err != nil {
 		return fmt.Errorf("informer for %v: %w", resource.GroupResource(), err)
 	}
-	i, err := newInformer(config, example, resource, o)
-	if err != nil {
-		return err
+	if named, ok := factory.(interface{ InformerName() *cache.InformerName }); ok {
+		o.InformerName = cmp.Or(o.InformerName, named.InformerName())
 	}
-	used := factory.InformerFor(example, func(C, time.Duration) cache.SharedIndexInformer { return i })
-	if used != cache.SharedIndexInformer(i) {
+	create, err := newCreateFunc(config, example, o)
+	if err != nil {
+		return fmt.Errorf("informer for %v: %w", resource.GroupResource(), err)
+	}
+	isCreated := false
+	factory.InformerFor(example, func(C, time.Duration) cache.SharedIndexInformer {
+		isCreated = true
+		return create(resource)
+	})
+	if !isCreated {
 		return fmt.Errorf("the factory already has an informer for %T: call Register before Informer or Lister", example)
 	}
 	return nil
-}
-
-// newInformer is like informer.New, but takes the type of the objects from example.
-func newInformer(config *rest.Config, example informer.Object, resource schema.GroupVersionResource,
-	o informer.Options) (*informer.Informer, error) {
-	namespaces := []string{o.Namespace}
-	o.Namespace = ""
-	informers, err := informer.NewForNamespaces(config, example, resource, namespaces, o)
-	if err != nil {
-		return nil, err
-	}
-	return informers[0], nil
 }
 
 // restrictToFactory returns a copy of o that includes the factory's namespace, selectors and resync

@@ -2,16 +2,20 @@ package adapter
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/internal/testapi"
 )
 
 var configMaps = corev1.SchemeGroupVersion.WithResource("configmaps")
@@ -103,6 +107,91 @@ func TestRegisterKeepsTheResyncPeriodOfTheFactory(t *testing.T) {
 		if err != nil || got.ResyncPeriod != test.want {
 			t.Errorf("%T with %v in the options: got %v and the error %v, want %v",
 				test.example, test.own, got.ResyncPeriod, err, test.want)
+		}
+	}
+}
+
+var deployments = appsv1.SchemeGroupVersion.WithResource("deployments")
+
+func startDeploymentServer(t *testing.T) *rest.Config {
+	server := testapi.NewDeploymentServer()
+	t.Cleanup(server.Close)
+	return &rest.Config{Host: server.URL}
+}
+
+// This is the recipe of docs/migrate.md for a new leader. The factory's Start only starts goroutines.
+func TestNewLeaderWaitsForInformersThatAreStillStarting(t *testing.T) {
+	factory, monitor := informers.NewSharedInformerFactory(nil, 0), &informer.Monitor{}
+	if err := Register(factory, startDeploymentServer(t), &appsv1.Deployment{}, deployments, informer.Options{Monitor: monitor}); err != nil {
+		t.Fatal(err)
+	}
+
+	factory.StartWithContext(t.Context())
+	for _, i := range monitor.Informers() {
+		i.Confirm()
+	}
+	informer.WaitForCacheSync(t.Context(), monitor.Informers()...)
+
+	if !factory.Apps().V1().Deployments().Informer().HasSynced() {
+		t.Error("WaitForCacheSync has returned before the first list")
+	}
+}
+
+func TestFailedRegisterLeavesNoInformerInTheMonitor(t *testing.T) {
+	factory, monitor := informers.NewSharedInformerFactory(nil, 0), &informer.Monitor{}
+	factory.Apps().V1().Deployments().Informer()
+
+	err := Register(factory, &rest.Config{}, &appsv1.Deployment{}, deployments, informer.Options{Monitor: monitor})
+
+	if err == nil || len(monitor.Informers()) > 0 {
+		t.Errorf("got the error %v and the informers %v, want an error and none", err, monitor.Informers())
+	}
+}
+
+// seriesRecorder is a cache.InformerMetricsProvider that records which series are created.
+type seriesRecorder struct{ sync.Map }
+
+func (r *seriesRecorder) Set(float64)     {}
+func (r *seriesRecorder) Observe(float64) {}
+
+func (r *seriesRecorder) add(metric string, id cache.InformerNameAndResource) *seriesRecorder {
+	r.Store(metric+" "+id.Name()+" "+id.GroupVersionResource().Resource, true)
+	return r
+}
+
+func (r *seriesRecorder) NewQueuedItemMetric(id cache.InformerNameAndResource) cache.GaugeMetric {
+	return r.add("queued", id)
+}
+
+func (r *seriesRecorder) NewProcessingLatencyMetric(id cache.InformerNameAndResource) cache.HistogramMetric {
+	return r.add("latency", id)
+}
+
+func (r *seriesRecorder) NewStoreResourceVersionMetric(id cache.InformerNameAndResource) cache.GaugeMetric {
+	return r.add("version", id)
+}
+
+// series is global, because client-go accepts only one provider in a process.
+var series seriesRecorder
+
+func TestRegisterKeepsTheMetricsOfANamedFactory(t *testing.T) {
+	cache.SetInformerMetricsProvider(&series)
+	name, err := cache.NewInformerName("operator")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer name.Release()
+	factory := informers.NewSharedInformerFactoryWithOptions(nil, 0, informers.WithInformerName(name))
+	if err := Register(factory, startDeploymentServer(t), &appsv1.Deployment{}, deployments, informer.Options{}); err != nil {
+		t.Fatal(err)
+	}
+
+	factory.StartWithContext(t.Context())
+	factory.WaitForCacheSync(t.Context().Done())
+
+	for _, metric := range []string{"queued", "latency", "version"} {
+		if _, found := series.Load(metric + " operator deployments"); !found {
+			t.Errorf("got no series for the metric %q, want one", metric)
 		}
 	}
 }

@@ -90,6 +90,9 @@ func (c *collector) Collect(samples chan<- prometheus.Metric) {
 	type identity struct{ cluster, resource, namespace string }
 	seen := map[identity]int{}
 	for _, i := range c.monitor.Informers() {
+		if !i.HasStarted() {
+			continue // some operators start their informers only when they become the leader
+		}
 		status := i.Status()
 		labels := prometheus.Labels{"resource": status.Resource, "watched_namespace": status.Namespace}
 		if status.Cluster != "" {

@@ -72,7 +72,9 @@ func (x indexer) ByIndex(name, value string) ([]any, error) {
 }
 
 func (x indexer) IndexKeys(name, value string) ([]string, error) {
-	return collect(x.group, func(from cache.Indexer) ([]string, error) { return from.IndexKeys(name, value) })
+	keys, err := collect(x.group, func(from cache.Indexer) ([]string, error) { return from.IndexKeys(name, value) })
+	slices.Sort(keys)
+	return keys, err
 }
 
 func (x indexer) ListIndexFuncValues(name string) []string {

@@ -1,0 +1,122 @@
+package adapter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/dynamic/dynamicinformer"
+	"k8s.io/client-go/dynamic/dynamiclister"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/metadata/metadatainformer"
+	"k8s.io/client-go/metadata/metadatalister"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// NewDynamicFactory returns a replacement for client-go's dynamic factory that uses an
+// [informer.Informer] for every resource. The options in o apply to all resources, and take the
+// place of the namespace, the resync period and the tweakListOptions of client-go's constructor.
+//
+// As in client-go, call Start again to run the informers that were requested after the previous
+// call. NewDynamicFactory returns an error if config or o is invalid.
+func NewDynamicFactory(config *rest.Config, o informer.Options) (dynamicinformer.DynamicSharedInformerFactory, error) {
+	return newGenericFactory(config, &unstructured.Unstructured{}, o, func(i *informer.Informer) cache.GenericLister {
+		return dynamiclister.NewRuntimeObjectShim(dynamiclister.New(i.GetIndexer(), i.Resource()))
+	})
+}
+
+// NewMetadataFactory is like [NewDynamicFactory], but replaces client-go's metadata factory. Its
+// informers cache objects of the type *metav1.PartialObjectMetadata.
+func NewMetadataFactory(config *rest.Config, o informer.Options) (metadatainformer.SharedInformerFactory, error) {
+	return newGenericFactory(config, &metav1.PartialObjectMetadata{}, o, func(i *informer.Informer) cache.GenericLister {
+		return metadatalister.NewRuntimeObjectShim(metadatalister.New(i.GetIndexer(), i.Resource()))
+	})
+}
+
+// genericFactory implements the interfaces of client-go's dynamic and metadata factories. Unlike a
+// generated factory, those factories have no method that accepts another informer.
+type genericFactory struct {
+	create    createFunc
+	newLister func(*informer.Informer) cache.GenericLister
+	running   sync.WaitGroup
+
+	mu         sync.Mutex
+	informers  map[schema.GroupVersionResource]*genericInformer
+	isShutDown bool
+}
+
+func newGenericFactory(config *rest.Config, example informer.Object, o informer.Options,
+	newLister func(*informer.Informer) cache.GenericLister) (*genericFactory, error) {
+	// Share one Monitor, because the default idle timeout depends on the number of its informers.
+	o.Monitor = cmp.Or(o.Monitor, &informer.Monitor{})
+	create, err := newCreateFunc(config, example, o)
+	if err != nil {
+		return nil, fmt.Errorf("informer factory: %w", err)
+	}
+	return &genericFactory{create: create, newLister: newLister, informers: map[schema.GroupVersionResource]*genericInformer{}}, nil
+}
+
+func (f *genericFactory) ForResource(resource schema.GroupVersionResource) informers.GenericInformer {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.informers[resource] == nil {
+		i := f.create(resource)
+		f.informers[resource] = &genericInformer{i, f.newLister(i)}
+	}
+	return f.informers[resource]
+}
+
+func (f *genericFactory) Start(stop <-chan struct{}) {
+	f.StartWithContext(wait.ContextForChannel(stop))
+}
+
+func (f *genericFactory) StartWithContext(ctx context.Context) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, g := range f.informers {
+		if !f.isShutDown && !g.informer.HasStarted() {
+			stopped := g.informer.Start(ctx)
+			f.running.Go(func() { <-stopped })
+		}
+	}
+}
+
+// WaitForCacheSync waits for the informers that have started. It does not wait for an optional
+// resource whose CRD is not installed.
+func (f *genericFactory) WaitForCacheSync(stop <-chan struct{}) map[schema.GroupVersionResource]bool {
+	f.mu.Lock()
+	requested := maps.Clone(f.informers)
+	f.mu.Unlock()
+
+	synced := map[schema.GroupVersionResource]bool{}
+	for resource, g := range requested {
+		if i := g.informer; i.HasStarted() {
+			synced[resource] = cache.WaitForCacheSync(stop, func() bool { return i.HasSynced() || i.CRDNotInstalled() })
+		}
+	}
+	return synced
+}
+
+func (f *genericFactory) Shutdown() {
+	f.mu.Lock()
+	f.isShutDown = true
+	f.mu.Unlock()
+	f.running.Wait()
+}
+
+type genericInformer struct {
+	informer *informer.Informer
+	lister   cache.GenericLister
+}
+
+func (g *genericInformer) Informer() cache.SharedIndexInformer { return g.informer }
+func (g *genericInformer) Lister() cache.GenericLister         { return g.lister }
