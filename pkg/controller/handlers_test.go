@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync"
 	"testing"
@@ -196,5 +197,26 @@ func TestReconcilesMayCreateHandlersAndTheQueueKeepsNone(t *testing.T) {
 
 	if got := len(q.indexes); got != 0 {
 		t.Errorf("the queue keeps %d indexers, want none", got)
+	}
+}
+
+// uncertainStore behaves like the indexer of package shared after a write with an unknown outcome.
+type uncertainStore struct{ cache.Store }
+
+func (s uncertainStore) GetByKey(key string) (any, bool, error) {
+	item, found, _ := s.Store.GetByKey(key)
+	return item, found, errors.New("a write has failed")
+}
+
+func TestEnqueueOwnerKeepsTheEventIfTheListerFails(t *testing.T) {
+	q, owners := newQueue(t, Options{}), uncertainStore{cache.NewStore(cache.MetaNamespaceKeyFunc)}
+	if err := owners.Add(&metav1.ObjectMeta{Namespace: "a", Name: "owner"}); err != nil {
+		t.Fatal(err)
+	}
+
+	sendUpdate(q.EnqueueOwner(ownerKind, owners), setOwner(ownerKind, "owner"))
+
+	if got, want := enqueued(q), "a/owner Normal"; got != want {
+		t.Errorf("enqueued %q, want %q", got, want)
 	}
 }

@@ -22,6 +22,8 @@ type leaderOnlyTransport struct {
 	next     http.RoundTripper
 }
 
+func (t leaderOnlyTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
 func (t leaderOnlyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodGet {
 		return t.next.RoundTrip(r)

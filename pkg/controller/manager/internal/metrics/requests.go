@@ -53,6 +53,8 @@ type instrumentedTransport struct {
 	next    http.RoundTripper
 }
 
+func (t instrumentedTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
 func (t instrumentedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	start := time.Now()
 	response, err := t.next.RoundTrip(r)
