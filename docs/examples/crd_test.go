@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	examplev1 "example.com/platform/apis/example/v1"
-	"github.com/steadwatch/steadwatch/pkg/informer/informertest"
+	"github.com/steadwatch/steadwatch/pkg/informer/crdtest"
 )
 
 func TestCRDsAdmitOnlyWhatDecodes(t *testing.T) {
-	informertest.CheckCRD(t, "manifests/crd/example.com_foos.yaml", &examplev1.Foo{})
-	informertest.CheckCRD(t, "manifests/crd/example.com_cronjobs.yaml", &examplev1.CronJob{})
-	informertest.CheckCRD(t, "manifests/crd/example.com_tenants.yaml", &examplev1.Tenant{})
+	crdtest.CheckCRD(t, "manifests/crd/example.com_foos.yaml", &examplev1.Foo{})
+	crdtest.CheckCRD(t, "manifests/crd/example.com_cronjobs.yaml", &examplev1.CronJob{})
+	crdtest.CheckCRD(t, "manifests/crd/example.com_tenants.yaml", &examplev1.Tenant{})
 }

@@ -11,7 +11,7 @@ import (
 
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	platform "github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/informer/informertest"
+	"github.com/steadwatch/steadwatch/pkg/informer/crdtest"
 )
 
 const (
@@ -29,7 +29,7 @@ func readCRD(t *testing.T, file string) []byte {
 }
 
 // The fields in known are validated by a CEL rule, which gives a better message than a pattern.
-// informertest cannot evaluate CEL, so TestWebAppSchema and TestApplicationRouteSchema test those
+// crdtest cannot evaluate CEL, so TestWebAppSchema and TestApplicationRouteSchema test those
 // rules on an API server.
 func TestCRDsAdmitOnlyWhatDecodes(t *testing.T) {
 	for _, test := range []struct {
@@ -46,7 +46,7 @@ func TestCRDsAdmitOnlyWhatDecodes(t *testing.T) {
 		if err := os.WriteFile(file, bytes.ReplaceAll(crd, []byte("format: int32"), []byte("format: int64")), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		informertest.CheckCRD(t, file, test.object, test.known...)
+		crdtest.CheckCRD(t, file, test.object, test.known...)
 	}
 }
 

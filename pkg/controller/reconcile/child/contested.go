@@ -12,10 +12,10 @@ import (
 
 // A field is contested if another writer keeps changing it and Apply keeps reverting it. Without a
 // limit this would never end, and every change can restart pods. After a few reverts, Apply
-// therefore pauses and leaves the other writer's value in place.
+// therefore backs off and leaves the other writer's value in place.
 //
-// During a pause, the other writer has no reason to write, so only the next revert shows whether
-// that writer is still active. For this reason, Apply never stops reverting. It doubles the pause
+// During a backoff, the other writer has no reason to write, so only the next revert shows whether
+// that writer is still active. For this reason, Apply never stops reverting. It doubles the backoff
 // after each revert instead.
 const (
 	// contestedAfter is the number of reverts after which a field is contested.
@@ -23,10 +23,10 @@ const (
 	// quietPeriod is how long a revert must last before the earlier reverts of the field are
 	// forgotten.
 	quietPeriod = 10 * time.Minute
-	// firstPause is the initial pause between the reverts of a contested field. The pause doubles
-	// after each revert, up to maxPause.
-	firstPause = time.Minute
-	maxPause   = 30 * time.Minute
+	// initialBackoff is the initial backoff between the reverts of a contested field. The backoff doubles
+	// after each revert, up to maxBackoff.
+	initialBackoff = time.Minute
+	maxBackoff     = 30 * time.Minute
 )
 
 const reasonContested metav1.StatusReason = "FieldManagerConflict"
@@ -50,11 +50,11 @@ func (s *Set[T]) contestedError(child T, field, manager string) error {
 // fieldReverts records how often Apply recently reverted one field of a child, and when Apply is
 // allowed to revert the field again.
 type fieldReverts struct {
-	reverts     int
-	manager     string        // the field manager whose change was reverted last
-	pause       time.Duration // 0 until the field is contested
-	pausedUntil time.Time
-	expires     time.Time // when this record is dropped, unless the field changes again
+	reverts      int
+	manager      string        // the field manager whose change was reverted last
+	backoff      time.Duration // 0 until the field is contested
+	backoffUntil time.Time
+	expires      time.Time // when this record is dropped, unless the field changes again
 }
 
 // revertHistory records, for each field of one child, how often Apply recently reverted another
@@ -98,41 +98,41 @@ func (s *Set[T]) storeRevertHistory(child T, h revertHistory) {
 		return
 	}
 	// Every record in the history expires within this time.
-	s.revertHistories.Set(child.GetUID(), h, maxPause+quietPeriod)
+	s.revertHistories.Set(child.GetUID(), h, maxBackoff+quietPeriod)
 }
 
-func (f fieldReverts) isPaused() bool { return time.Now().Before(f.pausedUntil) }
+func (f fieldReverts) isInBackoff() bool { return time.Now().Before(f.backoffUntil) }
 
 // isRevertDue reports whether at least one of the changed fields in drifts can be reverted now. A
-// field cannot be reverted during the pause that follows repeated reverts.
+// field cannot be reverted during the backoff that follows repeated reverts.
 func (h revertHistory) isRevertDue(drifts []drift) bool {
-	return slices.ContainsFunc(drifts, func(d drift) bool { return !h.byField[d.field].isPaused() })
+	return slices.ContainsFunc(drifts, func(d drift) bool { return !h.byField[d.field].isInBackoff() })
 }
 
 // extendExpiry postpones the expiry of the record of each field in drifts whose reverts are
-// currently paused. Without this, the record could expire during a long pause, and the count of
+// in backoff. Without this, the record could expire during a long backoff, and the count of
 // reverts would restart from zero.
 func (h revertHistory) extendExpiry(drifts []drift) {
 	for _, d := range drifts {
-		if f := h.byField[d.field]; f.isPaused() {
-			f.expires = f.pausedUntil.Add(quietPeriod)
+		if f := h.byField[d.field]; f.isInBackoff() {
+			f.expires = f.backoffUntil.Add(quietPeriod)
 			h.byField[d.field] = f
 		}
 	}
 }
 
 // countRevert records one revert for each field in drifts. If a field was reverted at least
-// contestedAfter times, countRevert also pauses further reverts of that field.
+// contestedAfter times, countRevert also delays further reverts of that field.
 func (h revertHistory) countRevert(drifts []drift) {
 	now := time.Now()
 	for _, d := range drifts {
 		f := h.byField[d.field]
 		f.reverts++
 		if f.reverts >= contestedAfter {
-			f.pause = min(max(2*f.pause, firstPause), maxPause)
+			f.backoff = min(max(2*f.backoff, initialBackoff), maxBackoff)
 		}
 		f.manager = d.manager
-		f.pausedUntil = now.Add(f.pause)
+		f.backoffUntil = now.Add(f.backoff)
 		f.expires = now.Add(quietPeriod)
 		h.byField[d.field] = f
 	}

@@ -7,13 +7,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+	"k8s.io/utils/lru"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -153,4 +156,29 @@ func (s *Set[T]) checkNotTerminating(child metav1.Object) error {
 		message += ". The deletion is waiting for the finalizer " + strings.Join(finalizers, ", ")
 	}
 	return terminatingError{message}
+}
+
+// rememberedOwners is the maximum number of owners for which a Set remembers the children that it
+// created.
+const rememberedOwners = 1000
+
+// creations records, for each owner, the names of the children that a Set created. Set.create uses
+// the names to notice that a child was deleted, and clears them after it checks the owner with the
+// API server. Only the most recently used owners are kept.
+type creations struct {
+	mu      sync.Mutex // makes add atomic; byOwner has a lock of its own
+	byOwner *lru.Cache // maps the owner's types.UID to []cache.ObjectName
+}
+
+func (c *creations) list(owner types.UID) []cache.ObjectName {
+	if children, found := c.byOwner.Get(owner); found {
+		return children.([]cache.ObjectName)
+	}
+	return nil
+}
+
+func (c *creations) add(owner types.UID, child cache.ObjectName) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.byOwner.Add(owner, append(c.list(owner), child))
 }

@@ -22,7 +22,7 @@ import (
 const (
 	contestedAfter = 5
 	quietPeriod    = 10 * time.Minute
-	maxPause       = 30 * time.Minute
+	maxBackoff     = 30 * time.Minute
 )
 
 // driftFixture holds a Set whose cache always contains a child that another writer changed, so
@@ -119,7 +119,7 @@ func TestRevertsOfAContestedFieldSlowDownAndTheErrorIsStable(t *testing.T) {
 				if len(messages) != 2 || !strings.Contains(messages[1], `"intruder" keeps changing .data.a`) {
 					t.Fatalf("got the errors %q, want none and then always the same", messages)
 				}
-				run(maxPause+quietPeriod+time.Minute, false)
+				run(maxBackoff+quietPeriod+time.Minute, false)
 				if len(messages) != 3 || messages[2] != "<nil>" {
 					t.Fatalf("got the errors %q, want none at last, because the other writer has stopped", messages)
 				}

@@ -104,14 +104,6 @@ func (c *Connection) Release() {
 	}
 }
 
-// closeSilent closes the TCP connection of a watch that reached its idle timeout. Canceling only
-// the request is not enough. A proxy can keep responding to HTTP/2 pings after it loses its
-// backend, and Go would then reuse the broken connection forever.
-func (c *Connection) closeSilent(watch *idleTimer) {
-	c.silentConn.Store(watch.conn.Load())
-	watch.closeConn()
-}
-
 // IsInvalidOrDenied reports whether err is a 400, 401, 403 or 404 response. These responses
 // indicate a problem with the request, not with the API server.
 func IsInvalidOrDenied(err error) bool {

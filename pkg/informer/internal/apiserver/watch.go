@@ -167,3 +167,11 @@ func (w *Watch) wasSilent() bool {
 	// assign a closed connection to new requests until it notices the closure.
 	return *own == *silent && silent != w.silentConnAtStart
 }
+
+// closeSilent closes the TCP connection of a watch that reached its idle timeout. Canceling only
+// the request is not enough. A proxy can keep responding to HTTP/2 pings after it loses its
+// backend, and Go would then reuse the broken connection forever.
+func (c *Connection) closeSilent(watch *idleTimer) {
+	c.silentConn.Store(watch.conn.Load())
+	watch.closeConn()
+}

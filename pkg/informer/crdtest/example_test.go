@@ -1,4 +1,4 @@
-package informertest_test
+package crdtest_test
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/steadwatch/steadwatch/pkg/informer/informertest"
+	"github.com/steadwatch/steadwatch/pkg/informer/crdtest"
 )
 
 type Backup struct {
@@ -23,7 +23,7 @@ type Backup struct {
 func ExampleCheckCRD() {
 	t := printer{} // In a real test, use the *testing.T.
 
-	informertest.CheckCRD(t, "testdata/backups.yaml", &Backup{},
+	crdtest.CheckCRD(t, "testdata/backups.yaml", &Backup{},
 		"spec.every", // This field is known: a webhook rejects invalid durations.
 	)
 

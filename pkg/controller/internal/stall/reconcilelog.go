@@ -16,8 +16,8 @@ import (
 // first, because a restart resets the metrics.
 const restartDelay = 4 * time.Minute
 
-// Tracker records which spec of each object was reconciled. It is safe for concurrent use.
-type Tracker struct {
+// ReconcileLog records which spec of each object was reconciled. It is safe for concurrent use.
+type ReconcileLog struct {
 	mu      sync.Mutex
 	records map[cache.ObjectName]record
 	lastEnd time.Time // when the latest reconcile ended
@@ -41,23 +41,23 @@ func (r record) covers(o metav1.Object) bool {
 	return r.hasReturned && r.uid == o.GetUID() && r.generation >= o.GetGeneration() && (r.isDeleted || o.GetDeletionTimestamp() == nil)
 }
 
-// NewTracker returns a Tracker for one controller.
-func NewTracker() *Tracker { return &Tracker{records: map[cache.ObjectName]record{}} }
+// NewReconcileLog returns a ReconcileLog for one controller.
+func NewReconcileLog() *ReconcileLog { return &ReconcileLog{records: map[cache.ObjectName]record{}} }
 
 // RecordReconcile records that a reconcile has ended. o is the object that was cached when the
 // reconcile started. It is nil if there was no such object, or if the reconcile panicked.
-func (t *Tracker) RecordReconcile(o metav1.Object) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.lastEnd = time.Now()
+func (l *ReconcileLog) RecordReconcile(o metav1.Object) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastEnd = time.Now()
 	if o == nil {
 		return
 	}
 	key := cache.MetaObjectToName(o)
-	if r := t.records[key]; !r.covers(o) || r.generation != o.GetGeneration() {
-		t.records[key] = record{
+	if r := l.records[key]; !r.covers(o) || r.generation != o.GetGeneration() {
+		l.records[key] = record{
 			hasReturned: true, isDeleted: o.GetDeletionTimestamp() != nil, uid: o.GetUID(), generation: o.GetGeneration(),
-			since: t.lastEnd,
+			since: l.lastEnd,
 		}
 	}
 }
@@ -65,13 +65,13 @@ func (t *Tracker) RecordReconcile(o metav1.Object) {
 // Observe notes the time for each object that newly needs a reconcile, and forgets all objects that
 // are not in the sequence. It iterates while no reconcile can be recorded, so the sequence must
 // read the cache only then. Otherwise the reconcile of a new object could be forgotten.
-func (t *Tracker) Observe(objects iter.Seq[metav1.Object]) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	kept := make(map[cache.ObjectName]record, len(t.records))
+func (l *ReconcileLog) Observe(objects iter.Seq[metav1.Object]) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	kept := make(map[cache.ObjectName]record, len(l.records))
 	for o := range objects {
 		key := cache.MetaObjectToName(o)
-		r := t.records[key]
+		r := l.records[key]
 		if r.covers(o) {
 			r.uid, r.isBehind = o.GetUID(), false // shares the string with the cached version
 		} else if !r.isBehind {
@@ -79,14 +79,14 @@ func (t *Tracker) Observe(objects iter.Seq[metav1.Object]) {
 		}
 		kept[key] = r
 	}
-	t.records = kept
+	l.records = kept
 }
 
 // NeedsReconcile returns the fields NeedsReconcile and Since of an [Object].
-func (t *Tracker) NeedsReconcile(o metav1.Object) (_ bool, since time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	r := t.records[cache.MetaObjectToName(o)]
+func (l *ReconcileLog) NeedsReconcile(o metav1.Object) (_ bool, since time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r := l.records[cache.MetaObjectToName(o)]
 	if !r.covers(o) && !r.isBehind {
 		return true, time.Now()
 	}
@@ -96,16 +96,16 @@ func (t *Tracker) NeedsReconcile(o metav1.Object) (_ bool, since time.Time) {
 // IsDeadlocked reports whether the reconciles of at least two objects hang, and no reconcile has
 // ended since they started. An object counts only if its previous reconcile in this process has
 // succeeded. Objects that never succeed therefore cause at most one restart.
-func (t *Tracker) IsDeadlocked(timeout time.Duration, entries func() []controller.Entry) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if time.Since(t.lastEnd)-restartDelay <= timeout {
+func (l *ReconcileLog) IsDeadlocked(timeout time.Duration, entries func() []controller.Entry) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.lastEnd)-restartDelay <= timeout {
 		return false
 	}
 	hanging := 0
 	for _, e := range entries() {
-		hasSucceeded := t.records[e.Key].hasReturned && e.Last.ConsecutiveFailures == 0
-		if hasSucceeded && e.Hangs() && time.Since(e.Due) > restartDelay && e.Since.After(t.lastEnd) {
+		hasSucceeded := l.records[e.Key].hasReturned && e.Last.ConsecutiveFailures == 0
+		if hasSucceeded && e.Hangs() && time.Since(e.Due) > restartDelay && e.Since.After(l.lastEnd) {
 			hanging++
 		}
 	}

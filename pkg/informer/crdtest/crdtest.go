@@ -1,4 +1,4 @@
-// Package informertest finds values that a CustomResourceDefinition accepts but that its Go type
+// Package crdtest finds values that a CustomResourceDefinition accepts but that its Go type
 // cannot decode.
 //
 // A single stored object with such a value stops every client-go informer for that resource. The
@@ -6,7 +6,7 @@
 // [CheckCRD] finds the affected fields in a unit test, without a cluster:
 //
 //	func TestCRD(t *testing.T) {
-//		informertest.CheckCRD(t, "../../config/crd/bases/example.com_backups.yaml", &v1.Backup{})
+//		crdtest.CheckCRD(t, "../../config/crd/bases/example.com_backups.yaml", &v1.Backup{})
 //	}
 //
 // For each field, CheckCRD tries common mistakes, the bounds and enum values of the schema, and
@@ -35,7 +35,7 @@
 //     field's ancestors.
 //   - It validates like Kubernetes 1.37. Versions before 1.36 ignore the formats int32 and float,
 //     so on those versions a field with either format also needs a Minimum and a Maximum.
-package informertest
+package crdtest
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package informertest
+package crdtest
 
 import (
 	"fmt"
@@ -202,7 +202,7 @@ func TestCheckCRD(t *testing.T) {
 		"an unserved version":   {unserved, in(""), nil, nil},
 		"unserved APIVersion":   {unserved, in("example.com/v2"), nil, []string{`serves no version "v2"`}},
 		"a webhook converts":    {several("Webhook"), in("example.com/v1"), nil, nil},
-		"which version":         {several("Webhook"), in(""), nil, []string{`no version "informertest": set APIVersion`}},
+		"which version":         {several("Webhook"), in(""), nil, []string{`no version "crdtest": set APIVersion`}},
 		"no such version":       {one, in("example.com/v9"), nil, []string{`in the object to one of [example.com/v1]`}},
 		"another group":         {one, in("example.org/v1"), nil, []string{"the file contains [Widget.example.com]"}},
 		"wrong type":            {one, &platform.WebApp{}, []string{"spec"}, []string{"expected exactly one CRD of kind WebApp"}},
@@ -220,13 +220,13 @@ func TestCheckCRD(t *testing.T) {
 	}
 }
 
-// The package of widget is named informertest.
+// The package of widget is named crdtest.
 func TestOwnVersionIsNamedAfterThePackage(t *testing.T) {
 	loose := parse(t, `value: {type: number}`)
 	for _, conversion := range []string{"None", "Webhook"} {
-		findings, _, err := check(write(t, crdOf("Widget", conversion, version("v1", loose), version("informertest", loose))), of[int32]())
-		if err != nil || len(findings) != 1 || findings[0].kindAndVersion != "Widget informertest" {
-			t.Errorf("%s: got %v and the error %v, want one finding in the version informertest", conversion, findings, err)
+		findings, _, err := check(write(t, crdOf("Widget", conversion, version("v1", loose), version("crdtest", loose))), of[int32]())
+		if err != nil || len(findings) != 1 || findings[0].kindAndVersion != "Widget crdtest" {
+			t.Errorf("%s: got %v and the error %v, want one finding in the version crdtest", conversion, findings, err)
 		}
 	}
 }
