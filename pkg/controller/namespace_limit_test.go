@@ -218,3 +218,52 @@ func playRandomKeys(t *testing.T, seed uint64) {
 	}
 	advance(time.Hour) // lets the abandoned reconciles return
 }
+
+// The namespace "hung" holds four workers, and "busy" has work for 8 minutes on the fifth. A key of
+// a third namespace has the same priority as the hung keys.
+func TestLastWorkerIsSharedFairlyBesideAHungNamespace(t *testing.T) {
+	for name, test := range map[string]struct {
+		hung, busy Priority
+		wantWithin time.Duration
+	}{
+		"an edit beside many edits":        {PriorityHigh, PriorityHigh, time.Second},
+		"an edit beside a resync":          {PriorityHigh, PriorityLow, time.Second},
+		"a child's event beside a resync":  {PriorityNormal, PriorityLow, 2 * time.Second},
+		"a poll beside events of children": {PriorityLow, PriorityNormal, 20 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, reconciled := newQueue(t, Options{}), make(chan time.Time, 1)
+				takes := map[string]time.Duration{"hung": time.Hour, "busy": 100 * time.Millisecond}
+				go func() {
+					_ = q.Run(t.Context(), func(_ context.Context, key cache.ObjectName) (Result, error) {
+						if key.Namespace == "third" {
+							reconciled <- time.Now()
+						}
+						select {
+						case <-t.Context().Done():
+						case <-time.After(takes[key.Namespace]):
+						}
+						return Result{}, nil
+					})
+				}()
+				addAndWait := func(namespace string, count int, priority Priority) {
+					for n := range count {
+						q.AddWithPriority(cache.NewObjectName(namespace, fmt.Sprint(priority, n)), priority)
+					}
+					time.Sleep(time.Minute)
+				}
+				addAndWait("hung", 6, test.hung)
+				addAndWait("hung", 1, test.busy)
+				addAndWait("busy", 5000, test.busy)
+
+				start := time.Now()
+				addAndWait("third", 1, test.hung)
+
+				if waited := (<-reconciled).Sub(start); waited > test.wantWithin {
+					t.Errorf("the key has waited for %v, want at most %v", waited, test.wantWithin)
+				}
+			})
+		})
+	}
+}
