@@ -132,7 +132,7 @@ func TestUpdateWritesChangesAndRecordsTransitionsOfReady(t *testing.T) {
 }
 
 func TestUpdateWritesAfterADeadlineButNotAfterACancellation(t *testing.T) {
-	for timeout, want := range map[time.Duration]error{0: nil, time.Hour: context.Canceled} {
+	for timeout, want := range map[time.Duration]error{0: nil, -time.Minute: context.DeadlineExceeded, time.Hour: context.Canceled} {
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		cancel()
 		err := status.Update(ctx, &fakeClient{}, &record.FakeRecorder{}, newApp(nil), func(app *v1alpha1.WebApp) { app.Status.Image = "a" })
