@@ -2,6 +2,7 @@ package informer
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -270,13 +271,16 @@ func TestContractLostResponse(t *testing.T) {
 		f.start()
 		f.freezeWatch()
 		f.server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+			f.serve(w, r)
 			if kindOf(r) == writeRequest {
-				w.WriteHeader(http.StatusGatewayTimeout)
+				<-r.Context().Done() // the response is still in the buffer
 			}
-			return f.serve(w, r)
+			return true
 		})
-		if _, err := f.client.Update(f.ctx, unstructuredWidget("a"), metav1.UpdateOptions{}); err == nil {
-			f.t.Fatal("got no error from the write, want a 504")
+		ctx, cancel := context.WithTimeout(f.ctx, time.Second)
+		defer cancel()
+		if _, err := f.client.Update(ctx, unstructuredWidget("a"), metav1.UpdateOptions{}); err == nil {
+			f.t.Fatal("got no error from the write, want a timeout")
 		}
 		return f.get("n/a")
 	})

@@ -1,7 +1,6 @@
 package informer
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"reflect"
@@ -114,7 +113,7 @@ func newInformer(source *listWatch, config *rest.Config, o Options) *Informer {
 	if o.NotifyUndecodable {
 		i.toHandlerObject = source.decoder.metadataIfUndecodable
 	}
-	i.onStart = func(ctx context.Context) { o.Monitor.onStart(ctx, i, config) }
+	i.monitor, i.config = o.Monitor, config
 
 	i.indexers = cache.Indexers{}
 	maps.Copy(i.indexers, o.Indexers)

@@ -39,6 +39,14 @@ func (i *Informer) Start(ctx context.Context) (stopped <-chan struct{}) {
 	return done
 }
 
+// Discard removes an informer that will never be started from its Monitor. It has no effect on an
+// informer that has started, which leaves its Monitor when it stops.
+func (i *Informer) Discard() {
+	if !i.HasStarted() {
+		i.monitor.remove(i)
+	}
+}
+
 // markStarted marks the informer as started and notifies its Monitor. It returns the context to
 // pass to run, which carries the informer's logger. If the informer was already started,
 // markStarted does nothing and isFirst is false.
@@ -49,7 +57,7 @@ func (i *Informer) markStarted(ctx context.Context) (_ context.Context, isFirst 
 		return nil, false
 	}
 	i.callbacks.logger.Store(&logger)
-	i.onStart(ctx)
+	i.monitor.onStart(ctx, i)
 	return ctx, true
 }
 

@@ -70,6 +70,9 @@ func (f *genericFactory) ForResource(resource schema.GroupVersionResource) infor
 	defer f.mu.Unlock()
 	if f.informers[resource] == nil {
 		i := f.create(resource)
+		if f.isShutDown {
+			i.Discard()
+		}
 		f.informers[resource] = &genericInformer{i, f.newLister(i)}
 	}
 	return f.informers[resource]
@@ -109,6 +112,9 @@ func (f *genericFactory) WaitForCacheSync(stop <-chan struct{}) map[schema.Group
 func (f *genericFactory) Shutdown() {
 	f.mu.Lock()
 	f.isShutDown = true
+	for _, g := range f.informers {
+		g.informer.Discard()
+	}
 	f.mu.Unlock()
 	f.running.Wait()
 }

@@ -78,3 +78,19 @@ func TestFactorySurvivesAMissingTokenFile(t *testing.T) {
 		t.Errorf("got the error %v from the lister, want the object", err)
 	}
 }
+
+func TestShutdownRemovesUnstartedInformersFromTheMonitor(t *testing.T) {
+	monitor := &informer.Monitor{}
+	factory, err := NewDynamicFactory(&rest.Config{}, informer.Options{Monitor: monitor})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	factory.ForResource(deployments)
+	factory.Shutdown()
+	factory.ForResource(configMaps)
+
+	if got := monitor.Informers(); len(got) > 0 {
+		t.Errorf("got the informers %v, want none", got)
+	}
+}
