@@ -7,8 +7,6 @@ import (
 
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
-
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/defaults"
 )
 
 // contender is a queue implementation that the tests compare. It runs the queue with the given
@@ -42,7 +40,7 @@ func withClientGo(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
 // withFIFO runs client-go's queue with this package's backoff, so that only the order of keys
 // differs.
 func withFIFO(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
-	q := workqueue.NewTypedRateLimitingQueue(NewCappedRateLimiter[cache.ObjectName](defaults.BaseDelay, defaults.MaxDelay))
+	q := workqueue.NewTypedRateLimitingQueue(NewCappedRateLimiter[cache.ObjectName](DefaultBaseDelay, DefaultMaxDelay))
 	runWorkers(t, q, workers, reconcile)
 	return func(key cache.ObjectName, _ Priority) { q.Add(key) }
 }

@@ -18,8 +18,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
-
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/defaults"
 )
 
 // This test runs random healthy controllers with random edits, late watches and slow periods. It
@@ -245,7 +243,7 @@ func runRandomLoops(t *testing.T, seed uint64) {
 	})
 	run(t, q, func(ctx context.Context, key cache.ObjectName) (Result, error) {
 		mu.Lock()
-		if since, found := unserved[key.Name]; found && time.Since(since) > defaults.MaxDelay+time.Second {
+		if since, found := unserved[key.Name]; found && time.Since(since) > DefaultMaxDelay+time.Second {
 			t.Errorf("%s: got an event that has waited for %v, want at most one backoff", key.Name, time.Since(since))
 		}
 		delete(unserved, key.Name)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"time"
-
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/defaults"
 )
 
 // Priority determines how large a share of the workers' time a key gets. See Options.Shares.
@@ -21,6 +19,13 @@ const (
 	// PriorityHigh is the priority of changes that a user is waiting for, such as a new object, a
 	// new spec or the start of a deletion.
 	PriorityHigh
+)
+
+// The defaults of Options.Shares.
+const (
+	DefaultHighShare   = 16
+	DefaultNormalShare = 4
+	DefaultLowShare    = 1
 )
 
 // recentChangeWindow is how long after a change a key is requeued with Normal instead of Low
@@ -52,8 +57,8 @@ func (p Priority) clamp() Priority { return min(max(p, PriorityLow), PriorityHig
 // Negative shares are replaced with 1.
 func withDefaultShares(shares map[Priority]int) map[Priority]int {
 	return map[Priority]int{
-		PriorityHigh:   max(cmp.Or(shares[PriorityHigh], defaults.HighShare), 1),
-		PriorityNormal: max(cmp.Or(shares[PriorityNormal], defaults.NormalShare), 1),
-		PriorityLow:    max(cmp.Or(shares[PriorityLow], defaults.LowShare), 1),
+		PriorityHigh:   max(cmp.Or(shares[PriorityHigh], DefaultHighShare), 1),
+		PriorityNormal: max(cmp.Or(shares[PriorityNormal], DefaultNormalShare), 1),
+		PriorityLow:    max(cmp.Or(shares[PriorityLow], DefaultLowShare), 1),
 	}
 }

@@ -7,6 +7,12 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
+// The first and the longest delay of the default Options.RateLimiter.
+const (
+	DefaultBaseDelay = 100 * time.Millisecond
+	DefaultMaxDelay  = 30 * time.Second
+)
+
 // NewCappedRateLimiter returns a rate limiter with per-key exponential backoff. The delay starts at
 // baseDelay and doubles after each failure, up to maxDelay. Random jitter shortens each delay by up
 // to half, so that keys that failed together are not retried together. No delay exceeds maxDelay.

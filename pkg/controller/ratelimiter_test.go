@@ -11,8 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
-
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/defaults"
 )
 
 // The jitter cannot be seeded, so the bounds in this file hold for every value of it, unless a comment says otherwise.
@@ -43,7 +41,7 @@ func TestBackoffAfterAnOutage(t *testing.T) {
 		{
 			name: "our rate limiter in client-go's queue waits for at most 30 seconds",
 			newQueue: func() queue {
-				return workqueue.NewTypedRateLimitingQueue(NewCappedRateLimiter[cache.ObjectName](defaults.BaseDelay, defaults.MaxDelay))
+				return workqueue.NewTypedRateLimitingQueue(NewCappedRateLimiter[cache.ObjectName](DefaultBaseDelay, DefaultMaxDelay))
 			},
 			wantMax: 30 * time.Second,
 		},
@@ -86,8 +84,8 @@ func TestFirstRetryDoesNotDependOnTheNumberOfFailingKeys(t *testing.T) {
 		if got := longestDelay(workqueue.DefaultTypedControllerRateLimiter[int]()); got < 16*time.Minute {
 			t.Errorf("client-go's longest delay is %s, want over 16 minutes", got)
 		}
-		if got := longestDelay(NewCappedRateLimiter[int](defaults.BaseDelay, defaults.MaxDelay)); got > defaults.BaseDelay {
-			t.Errorf("our longest delay is %s, want at most %s", got, defaults.BaseDelay)
+		if got := longestDelay(NewCappedRateLimiter[int](DefaultBaseDelay, DefaultMaxDelay)); got > DefaultBaseDelay {
+			t.Errorf("our longest delay is %s, want at most %s", got, DefaultBaseDelay)
 		}
 	})
 }
@@ -131,16 +129,16 @@ func TestRunRetriesWithCappedBackoffUntilSuccess(t *testing.T) {
 }
 
 func TestDelayStaysWithinBoundsAfterManyFailures(t *testing.T) {
-	limiter := NewCappedRateLimiter[string](defaults.BaseDelay, defaults.MaxDelay)
+	limiter := NewCappedRateLimiter[string](DefaultBaseDelay, DefaultMaxDelay)
 	for failure := range 2000 { // enough to overflow both an int64 and a float64 by doubling
-		if got := limiter.When("web"); got <= 0 || got > defaults.MaxDelay {
-			t.Fatalf("got a delay of %s after failure %d, want more than 0 and at most %s", got, failure+1, defaults.MaxDelay)
+		if got := limiter.When("web"); got <= 0 || got > DefaultMaxDelay {
+			t.Fatalf("got a delay of %s after failure %d, want more than 0 and at most %s", got, failure+1, DefaultMaxDelay)
 		}
 	}
 }
 
 func TestJitterSpreadsTheRetriesOfKeysThatFailedTogether(t *testing.T) {
-	limiter := NewCappedRateLimiter[int](defaults.BaseDelay, defaults.MaxDelay)
+	limiter := NewCappedRateLimiter[int](DefaultBaseDelay, DefaultMaxDelay)
 	retriesBySecond := map[time.Duration]int{}
 	for k := range 2000 {
 		for range 10 { // up to the cap

@@ -24,6 +24,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/internal/kubeconfig"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
 const (
@@ -169,7 +170,7 @@ func checkReadyCondition(object unstructured.Unstructured) error {
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &typed); err != nil {
 		return err
 	}
-	switch ready := meta.FindStatusCondition(typed.Status.Conditions, "Ready"); {
+	switch ready := meta.FindStatusCondition(typed.Status.Conditions, status.ConditionReady); {
 	case ready == nil || ready.ObservedGeneration != object.GetGeneration():
 		return fmt.Errorf("%s has no Ready condition for generation %d", object.GetName(), object.GetGeneration())
 	case ready.Status != metav1.ConditionTrue:

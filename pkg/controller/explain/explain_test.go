@@ -380,7 +380,7 @@ func evicted(name string, minutesAgo int) corev1.Pod {
 func TestReconcileThatAsksForARequeueReadsAsASuccess(t *testing.T) {
 	o := controller.Outcome{StartTime: bubbleStart, Type: controller.OutcomeRequeueAfter, Duration: 140 * time.Millisecond}
 
-	if got, want := describeOutcome(o), "00:00:00 success, and asked for a requeue (took 140ms)"; got != want {
+	if got, want := o.String(), "00:00:00 success, and asked for a requeue (took 140ms)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

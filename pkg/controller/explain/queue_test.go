@@ -14,7 +14,6 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/defaults"
 )
 
 // work runs one successful reconcile of a key. The reconcile lasts for the given duration. The queue
@@ -92,13 +91,13 @@ func TestUsageCoversOnlyThePeriodForWhichAllOutcomesAreKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, setup{})
 		f.occupyWorker("slow", "running")
-		for n := range 3 * defaults.HistorySize {
+		for n := range 3 * controller.HistorySize {
 			f.work(t, "fast", fmt.Sprint(n), 10*time.Millisecond)
 		}
 
 		got := getJSON[[]struct{ Usage workerUsage }](t, f.handler, "/debug/queue?format=json")[0].Usage
 
-		const period = (defaults.HistorySize - 1) * 10 * time.Millisecond
+		const period = (controller.HistorySize - 1) * 10 * time.Millisecond
 		want := []consumer{{"fast", period, 50}, {"slow", period, 50}}
 		if diff := cmp.Diff(want, got.Namespaces); diff != "" {
 			t.Errorf("namespaces (-want +got):\n%s", diff)

@@ -12,7 +12,6 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/defaults"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
@@ -45,7 +44,7 @@ type consumer struct {
 func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShown func(cache.ObjectName) bool) workerUsage {
 	now := time.Now()
 	u := workerUsage{Period: usagePeriod}
-	if len(recent) == defaults.HistorySize {
+	if len(recent) == controller.HistorySize {
 		u.Period = min(u.Period, now.Sub(recent[0].StartTime)-recent[0].Duration)
 	}
 

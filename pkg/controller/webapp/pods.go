@@ -104,7 +104,7 @@ func (c *Controller) findCause(ctx context.Context, app *v1alpha1.WebApp, previo
 // with a pod (see findCause). It returns "" for any other message, or if the condition is from an
 // older generation.
 func reportedCause(app *v1alpha1.WebApp) string {
-	ready := meta.FindStatusCondition(app.Status.Conditions, "Ready")
+	ready := meta.FindStatusCondition(app.Status.Conditions, status.ConditionReady)
 	if ready == nil || ready.ObservedGeneration != app.Generation || !strings.Contains(ready.Message, commandPrefix+"kubectl ") {
 		return ""
 	}

@@ -113,7 +113,7 @@ func (c *Controller) reconcileTooLarge(ctx context.Context, app *v1alpha1.WebApp
 		s.Replicas, s.ReadyReplicas, s.UpdatedReplicas = counts.Replicas, counts.ReadyReplicas, counts.UpdatedReplicas
 		state := status.Degraded("TooLarge", problem+". Until then, the spec has no effect.")
 		// DependenciesReady is False too, because the dependencies cannot be read from the spec.
-		status.Set(&s.Conditions, app.Generation, state, status.Waiting("TooLarge", ""))
+		status.SetWithDependencies(&s.Conditions, app.Generation, state, status.Waiting("TooLarge", ""))
 	})
 }
 

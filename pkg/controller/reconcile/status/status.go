@@ -57,15 +57,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
 )
 
-// Condition types.
+// The types of the conditions that [Set] writes. The package comment says when each of them is True.
 const (
-	ready             = "Ready"
-	progressing       = "Progressing"
-	degraded          = "Degraded"
-	stalled           = "Stalled"
-	dependenciesReady = "DependenciesReady"
+	ConditionReady             = "Ready"
+	ConditionProgressing       = "Progressing"
+	ConditionDegraded          = "Degraded"
+	ConditionStalled           = "Stalled"
+	ConditionDependenciesReady = "DependenciesReady"
 )
 
 // The reasons with which FromError reports an error that a retry might fix.
@@ -82,15 +83,20 @@ type State struct {
 	lacksDependency bool // the State comes from DependenciesNotFound
 }
 
+// String returns a description such as "Degraded (Invalid): the image is empty".
+func (s State) String() string {
+	return fmt.Sprintf("%s (%s): %s", cmp.Or(s.condition, "Waiting"), s.reason, s.message)
+}
+
 // Ready returns the State for an object that matches its spec.
 func Ready(reason, message string) State {
-	return State{condition: ready, reason: reason, message: message}
+	return State{condition: ConditionReady, reason: reason, message: message}
 }
 
 // Progressing returns the State for an object that is expected to become Ready without
 // intervention, for example during a rollout.
 func Progressing(reason, message string) State {
-	return State{condition: progressing, reason: reason, message: message}
+	return State{condition: ConditionProgressing, reason: reason, message: message}
 }
 
 // Waiting returns the State for an object that is blocked until another object is created or
@@ -101,12 +107,12 @@ func Waiting(reason, message string) State { return State{reason: reason, messag
 // Deployment tools can fail a release as soon as they see this state. If the object only lacks a
 // dependency that the same release might still create, use Waiting instead.
 func Degraded(reason, message string) State {
-	return State{condition: degraded, reason: reason, message: message}
+	return State{condition: ConditionDegraded, reason: reason, message: message}
 }
 
 // DependenciesNotFound returns a Waiting State that reports missing dependencies. Pass one message
-// for each missing object. If there are no messages, it returns the zero State, which tells [Set]
-// that all dependencies exist.
+// for each missing object. If there are no messages, it returns the zero State, which tells
+// [SetWithDependencies] that all dependencies exist.
 func DependenciesNotFound(reason string, messages ...string) State {
 	if len(messages) == 0 {
 		return State{}
@@ -187,14 +193,19 @@ var validReason = regexp.MustCompile(`^[A-Za-z]([A-Za-z0-9_,:]{0,126}[A-Za-z0-9_
 
 // Set updates conditions to reflect the State s, and records generation as their
 // observedGeneration. s determines the Ready, Progressing, Degraded and Stalled conditions.
-// Conditions of other types are kept. DependenciesReady is False if one of the optional
-// dependencies is not the zero State, or if s itself comes from [DependenciesNotFound].
+// Conditions of other types are kept. DependenciesReady is False if s comes from
+// [DependenciesNotFound].
 //
 // Set sanitizes the messages. It replaces an invalid reason with "Unknown", and says so in the
 // message. Otherwise the API server could reject the whole status update, and the object would keep
 // its outdated status.
-func Set(conditions *[]metav1.Condition, generation int64, s State, dependencies ...State) {
-	missing := cmp.Or(dependencies...)
+func Set(conditions *[]metav1.Condition, generation int64, s State) {
+	SetWithDependencies(conditions, generation, s, State{})
+}
+
+// SetWithDependencies is like [Set], but also sets DependenciesReady to False unless missing is the
+// zero State. Use it for an object that can lack a dependency while s reports something else.
+func SetWithDependencies(conditions *[]metav1.Condition, generation int64, s, missing State) {
 	if s.lacksDependency {
 		missing = cmp.Or(missing, s)
 	}
@@ -210,21 +221,25 @@ func Set(conditions *[]metav1.Condition, generation int64, s State, dependencies
 		}
 		meta.SetStatusCondition(conditions, c)
 	}
-	set(ready, s.condition == ready, s.reason, s.message)
-	if s.condition == progressing {
-		set(progressing, true, s.reason, s.message)
+	set(ConditionReady, s.condition == ConditionReady, s.reason, s.message)
+	if s.condition == ConditionProgressing {
+		set(ConditionProgressing, true, s.reason, s.message)
 	} else {
-		set(progressing, false, s.reason, "")
+		set(ConditionProgressing, false, s.reason, "")
 	}
-	if s.condition == degraded {
-		set(degraded, true, s.reason, s.message)
-		set(stalled, true, s.reason, s.message)
+	if s.condition == ConditionDegraded {
+		set(ConditionDegraded, true, s.reason, s.message)
+		set(ConditionStalled, true, s.reason, s.message)
 	} else {
-		set(degraded, false, "AsExpected", "")
-		meta.RemoveStatusCondition(conditions, stalled)
+		set(ConditionDegraded, false, "AsExpected", "")
+		meta.RemoveStatusCondition(conditions, ConditionStalled)
 	}
-	set(dependenciesReady, missing == State{}, cmp.Or(missing.reason, "DependenciesFound"), missing.message)
+	set(ConditionDependenciesReady, missing == State{}, cmp.Or(missing.reason, "DependenciesFound"), missing.message)
 }
+
+// Conditions returns status.conditions of a typed or an unstructured object, or nil if there are
+// none. The caller must not modify the result.
+func Conditions(o metav1.Object) []metav1.Condition { return statusfield.Conditions(o) }
 
 // Sanitize makes untrusted text safe to show in a condition, an Event or a terminal. The result is
 // a single line of valid UTF-8 that is at most 1024 bytes long. Control characters are escaped as

@@ -136,7 +136,7 @@ func TestSetTurnsAStateIntoConditions(t *testing.T) {
 			const generation = 2
 			conditions := test.before
 
-			status.Set(&conditions, generation, test.state, test.missing)
+			status.SetWithDependencies(&conditions, generation, test.state, test.missing)
 
 			if diff := cmp.Diff(test.want, describe(conditions)); diff != "" {
 				t.Errorf("conditions (-want +got):\n%s", diff)
@@ -303,7 +303,7 @@ func TestSetMakesValidConditionsFromUntrustedText(t *testing.T) {
 			var conditions []metav1.Condition
 			state := status.Degraded(text, "start "+text+" cause")
 
-			status.Set(&conditions, 1, state, state)
+			status.SetWithDependencies(&conditions, 1, state, state)
 
 			if errs := validation.ValidateConditions(conditions, nil); len(errs) > 0 {
 				t.Errorf("got validation errors %v, want none", errs.ToAggregate())

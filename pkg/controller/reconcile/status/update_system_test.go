@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -75,6 +76,9 @@ func TestUpdateNamesMistakes(t *testing.T) {
 
 			if err == nil || !strings.Contains(err.Error(), test.wantErr) {
 				t.Errorf("got error %v, want %q in it", err, test.wantErr)
+			}
+			if got := controller.IsTerminal(err); got != test.modifiesCache {
+				t.Errorf("got a terminal error: %t, want %t", got, test.modifiesCache)
 			}
 			live, err := client.Get(ctx, name, metav1.GetOptions{})
 			if err != nil {

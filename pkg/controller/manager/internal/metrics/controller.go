@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
 // Controller holds the metrics that one controller records while it runs. It is safe for concurrent
@@ -131,6 +131,6 @@ func (c *Controller) ConvergenceHandler(isPausable bool) cache.ResourceEventHand
 }
 
 func isReady(o metav1.Object) bool {
-	ready := meta.FindStatusCondition(statusfield.Conditions(o), "Ready")
+	ready := meta.FindStatusCondition(status.Conditions(o), status.ConditionReady)
 	return ready != nil && ready.Status == metav1.ConditionTrue && ready.ObservedGeneration == o.GetGeneration()
 }

@@ -1,4 +1,4 @@
-package statusfield
+package stall
 
 import (
 	"testing"
@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-func TestIsOutdated(t *testing.T) {
+func TestHasOutdatedStatus(t *testing.T) {
 	pod := func(inStatus, inReady int64) *corev1.Pod {
 		conditions := []corev1.PodCondition{{Type: "Ready", ObservedGeneration: inReady}}
 		return &corev1.Pod{Status: corev1.PodStatus{ObservedGeneration: inStatus, Conditions: conditions}}
@@ -34,7 +34,7 @@ func TestIsOutdated(t *testing.T) {
 		"unstructured":         {untyped, true},
 	} {
 		test.object.SetGeneration(2)
-		if got := IsOutdated(test.object); got != test.want {
+		if got := HasOutdatedStatus(test.object); got != test.want {
 			t.Errorf("%s: got %t, want %t", name, got, test.want)
 		}
 	}
