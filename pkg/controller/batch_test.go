@@ -24,7 +24,7 @@ func webAt(version int) *corev1.ConfigMap {
 func TestStreamOfBatchedEventsIsReconciledOncePerPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, start := newQueue(t, Options{}), time.Now()
-		h := q.Batch(q.EnqueueSelf(), batchPeriod, nil)
+		h, _ := q.EnqueueSelf().Batch(batchPeriod, nil)
 		run(t, q, func(context.Context, cache.ObjectName) (Result, error) {
 			time.Sleep(1500 * time.Millisecond) // some events arrive during a reconcile
 			return Result{}, nil
@@ -58,7 +58,7 @@ func TestOtherEventEndsTheBatch(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			q := newQueue(t, Options{})
-			h := q.Batch(q.EnqueueSelf(), batchPeriod, func(_, after metav1.Object) bool { return after.GetResourceVersion() == "2" })
+			h, _ := q.EnqueueSelf().Batch(batchPeriod, func(_, after metav1.Object) bool { return after.GetResourceVersion() == "2" })
 			run(t, q, returning(nil))
 			h.OnUpdate(webAt(1), webAt(2))
 			advance(time.Second)
@@ -78,17 +78,8 @@ func TestOtherEventEndsTheBatch(t *testing.T) {
 	}
 }
 
-func TestBatchRejectsMistakes(t *testing.T) {
-	for want, mistake := range map[string]func(*Queue){
-		"Enqueue methods": func(q *Queue) {
-			q.Batch(cache.FilteringResourceEventHandler{Handler: q.EnqueueSelf()}, time.Second, nil)
-		},
-		"the period is": func(q *Queue) { q.Batch(q.EnqueueSelf(), time.Hour, nil) },
-	} {
-		q := newQueue(t, Options{})
-		mistake(q)
-		if err := q.Validate(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got the error %v, want one with %q", err, want)
-		}
+func TestBatchRejectsALongPeriod(t *testing.T) {
+	if _, err := newQueue(t, Options{}).EnqueueSelf().Batch(time.Hour, nil); err == nil || !strings.Contains(err.Error(), "the period is") {
+		t.Errorf("got the error %v, want one that names the period", err)
 	}
 }

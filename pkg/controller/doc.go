@@ -14,28 +14,32 @@
 //
 // # Reading order
 //
-// Each file uses only the files above it. To follow a key from its event to its retry, start with
-// handlers.go, and continue with queue.go, tracker.go and worker.go.
+// These four files follow an event from its handler to a worker:
 //
-//	priority.go      declares the priorities
-//	pause.go         recognizes a paused object
-//	trigger.go       describes an event, including the changed fields (internal/fielddiff)
-//	outcome.go       describes a finished reconcile, and a hot loop
-//	errors.go        classifies the error of a reconcile
-//	entry.go         describes the state of a key
-//	ratelimiter.go   decides when a failed key is retried
-//	writes.go        records a reconcile's writes, to detect hot loops (internal/hotloop)
-//	tracker.go       tracks the state of each key, and picks the next key (internal/fairqueue)
-//	queue.go         adds keys to client-go's workqueue
-//	statusupdate.go  recognizes an update that changes only the status
-//	handlers.go      maps an informer's event to keys and a priority, and batches events
-//	worker.go        reconciles a key and decides whether to requeue it
+//	handlers.go   maps an informer's event to keys and a priority
+//	queue.go      takes in the event, and adds each key to client-go's workqueue
+//	scheduler.go  holds the state of each key, and picks the next key (internal/fairqueue)
+//	worker.go     reconciles the key, and decides whether to requeue it
+//
+// Each of the other files answers one question:
+//
+//	trigger.go       Why did this reconcile run? (internal/fielddiff)
+//	outcome.go       How did it end?
+//	errors.go        What does its error mean?
+//	writes.go        What has it written?
+//	loop.go          Does it keep triggering itself? (internal/hotloop)
+//	ratelimiter.go   How long is the backoff?
+//	priority.go      Which priorities exist?
+//	entry.go         What is this key doing?
+//	statusupdate.go  Does this update change only the status?
+//	pause.go         Is this object paused?
+//	validate.go      Is the queue set up correctly?
 //
 // # Limits
 //
 //   - An event enqueues its key immediately, even during backoff. The exceptions are batched
-//     events (see [Queue.Batch]), and the events that result from the reconciles of a key that is
-//     suspected of a hot loop (see [Loop]).
+//     events (see [EventHandler.Batch]), and the events that result from the reconciles of a key
+//     that is suspected of a hot loop (see [Loop]).
 //   - Hot loops are detected only if the controller uses the Queue's event handlers, Run or
 //     ProcessNextItem, and [RecordWrites]. docs/queue.md lists the loops that are not detected.
 //   - A reconcile that never returns blocks its own key until the process exits.

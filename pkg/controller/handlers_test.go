@@ -195,7 +195,7 @@ func TestReconcilesMayCreateHandlersAndTheQueueKeepsNone(t *testing.T) {
 	}
 	reconciles.Wait()
 
-	if got := len(q.indexes); got != 0 {
+	if got := len(q.indexes.indexes); got != 0 {
 		t.Errorf("the queue keeps %d indexers, want none", got)
 	}
 }

@@ -347,7 +347,7 @@ func TestBusyKeyIsNeitherSlowedNorReported(t *testing.T) {
 						t.Errorf("got %d reconciles, want at least 100", len(k.outcomes))
 					}
 					for n, o := range k.outcomes {
-						if o.Type != OutcomeSuccess || o.QueueDuration > 0 {
+						if o.Type != OutcomeSuccess || o.Loop != nil || o.QueueDuration > 0 {
 							t.Fatalf("reconcile %d: got %q (%s) after %v, want a success at once", n, o.Type, o.Reason, o.QueueDuration)
 						}
 					}

@@ -221,7 +221,7 @@ func runRandomLoops(t *testing.T, seed uint64) {
 	q := newQueue(t, Options{OnReconcile: func(o Outcome) {
 		mu.Lock()
 		defer mu.Unlock()
-		if o.Type == OutcomeLoop {
+		if o.Loop != nil {
 			loops++
 		}
 	}})

@@ -177,7 +177,7 @@ func playRandomKeys(t *testing.T, seed uint64) {
 	r := &randomReconciler{t: t, random: rand.New(rand.NewPCG(seed, 1))}
 	r.owed, r.running = sets.New[cache.ObjectName](), sets.New[cache.ObjectName]()
 	q := newQueue(t, Options{Workers: 1 + random.IntN(6), WorkersPerNamespace: random.IntN(3), ReconcileTimeout: 10 * time.Second})
-	batched := q.Batch(q.EnqueueSelf(), 5*time.Second, nil)
+	batched, _ := q.EnqueueSelf().Batch(5*time.Second, nil)
 	addKeys := func() {
 		for range random.IntN(6) {
 			k := key([]string{"a", "a", "a", "b", "c", ""}[random.IntN(6)], fmt.Sprint(random.IntN(6)))

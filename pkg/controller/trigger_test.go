@@ -27,7 +27,7 @@ func TestTriggerIsBoundedAndPrintableAndHasNoValue(t *testing.T) {
 		after.StringData[fmt.Sprint(n)] = "new-value"
 	}
 
-	got := newEventTrigger(newEvent(before, after), before, after)
+	got := new(newEvent(before, after)).describe()
 
 	if len(got.Fields) != 20 || got.Fields[0] != ".data.?[2J?" || got.Fields[1] != ".data.password" {
 		t.Errorf("got the fields %q, want 20 that begin with .data.?[2J? and .data.password", got.Fields)
@@ -102,8 +102,8 @@ func TestEventIsDescribedOnceAndOnlyIfItsTriggerIsKept(t *testing.T) {
 		h.OnAdd(comparedObject{versionOfWeb(1), &count}, false)
 	}
 
-	if count != maxOutcomeTriggers {
-		t.Errorf("got %d descriptions, want %d", count, maxOutcomeTriggers)
+	if count != maxTriggers {
+		t.Errorf("got %d descriptions, want %d", count, maxTriggers)
 	}
 }
 
@@ -123,7 +123,7 @@ func TestTriggerKeepsNoObjectInMemory(t *testing.T) {
 	}
 }
 
-// A worker may take a key between the moment at which the tracker records a trigger and the moment
+// A worker may take a key between the moment at which the queue records a trigger and the moment
 // at which client-go's workqueue is told to add the key.
 func TestEachReconcileUnderLoadHasAnEventAsItsTrigger(t *testing.T) {
 	var reconciles, withoutEvent atomic.Int32
@@ -161,7 +161,7 @@ func TestNegativeRequeueAfterBacksOff(t *testing.T) {
 		advance(time.Minute)
 
 		// The delays double from 100 ms, and jitter takes up to half of each.
-		if got := q.Recent(); len(got) < 10 || len(got) > 12 || got[0].failed() {
+		if got := q.Recent(); len(got) < 10 || len(got) > 12 || got[0].ConsecutiveFailures > 0 {
 			t.Errorf("got the outcomes %v, want 10 to 12 successes", got)
 		}
 	})

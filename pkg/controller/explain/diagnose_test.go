@@ -240,7 +240,7 @@ func TestDiagnoseLoop(t *testing.T) {
 		"Make sure that only one of the two": {controller.Loop{Trigger: changed}, blocked},
 		"The controller itself may be":       {controller.Loop{Trigger: controller.Trigger{Type: "deleted"}}, blocked},
 	} {
-		last := controller.Outcome{Type: controller.OutcomeLoop, Reason: "hot loop", Loop: &test.loop, ConsecutiveFailures: 1}
+		last := controller.Outcome{Type: controller.OutcomeSuccess, Reason: "hot loop", Loop: &test.loop, ConsecutiveFailures: 1}
 
 		got := diagnoseWebApp(webApp("web", ready), controller.Entry{State: controller.StateDelayed, Last: last})
 

@@ -54,8 +54,8 @@ func (r Reconcile) isSlow() bool { return r.End.Sub(r.Start) >= EchoWindow }
 
 // Cause describes the event that keeps a hot loop going.
 type Cause struct {
-	// Trigger is the Event.Trigger of a recent event in the loop. It is never nil.
-	Trigger any
+	// Event is a recent event in the loop. Its Kind is never empty.
+	Event Event
 	// IsOwnWrite is true if that event reports the key's own write. It is false if the event
 	// reverted such a write.
 	IsOwnWrite bool
@@ -74,7 +74,7 @@ type Detector struct {
 	history history
 	// triggeredBy is the highest eventKind among the events that trigger the next reconcile.
 	triggeredBy eventKind
-	// isUrgent is true if one of those events is not batched.
+	// isUrgent is true if one of those events may not wait.
 	isUrgent bool
 	// pendingIterations lists the reconciles for which mayBeIteration returned true, oldest first.
 	// Such a reconcile is counted as an iteration when the event for one of its writes arrives.
@@ -99,7 +99,7 @@ func (d *Detector) Suspicion() *Cause {
 	return d.cause
 }
 
-// NeedsFields reports whether the caller must set Event.Fields and Event.Trigger in the events for
+// NeedsFields reports whether the caller must set Kind, Fields and Manager in the events for
 // the object with the given UID. They are needed only for objects that the key's reconciles wrote
 // recently.
 func (d *Detector) NeedsFields(uid string) bool { return d.history.objects[uid] != nil }
@@ -118,7 +118,7 @@ func (d *Detector) Observe(e Event) (enqueues bool) {
 		return false
 	default:
 		d.noteNewWork()
-		return e.BatchPeriod == 0
+		return !e.MayWait
 	}
 	return d.needsReconcile()
 }
@@ -196,7 +196,7 @@ func (d *Detector) mayBeIteration(r Reconcile) bool {
 // handle classifies an event and updates the count of loop iterations. The event for the key's own
 // write can increment the count, and an unrelated event resets the count.
 func (d *Detector) handle(e Event) {
-	d.isUrgent = d.isUrgent || e.BatchPeriod == 0
+	d.isUrgent = d.isUrgent || !e.MayWait
 	kind, precedingRevert := d.history.classify(e)
 	if kind == newWork {
 		d.noteNewWork()
@@ -237,10 +237,10 @@ func (d *Detector) noteNewWork() {
 }
 
 // setCause records the given event as the cause of the hot loop. It does nothing if the event's
-// Trigger is nil.
+// Kind is empty, because its changed fields are then unknown.
 func (d *Detector) setCause(echo Event, isOwnWrite bool) {
-	if echo.Trigger != nil {
-		d.cause = &Cause{Trigger: echo.Trigger, IsOwnWrite: isOwnWrite}
+	if echo.Kind != "" {
+		d.cause = &Cause{Event: echo, IsOwnWrite: isOwnWrite}
 	}
 }
 

@@ -42,7 +42,7 @@ func play(script string) *player {
 		case "echo":
 			p.observe(p.echo)
 		case "batched":
-			p.echo.BatchPeriod = time.Millisecond
+			p.echo.MayWait = true
 			p.observe(p.echo)
 		case "set":
 			p.observe(p.change(field))
@@ -70,7 +70,7 @@ func (p *player) change(field string) Event {
 	}
 	p.version++
 	return Event{
-		UID: p.uid, Name: p.name, ResourceVersion: fmt.Sprint(p.version), Fields: []string{field}, Trigger: field,
+		UID: p.uid, Name: p.name, ResourceVersion: fmt.Sprint(p.version), Fields: []string{field}, Kind: "Widget",
 		IsAdded: isAdded, IsDeleted: field == "delete", RaisesGeneration: field == "spec",
 	}
 }

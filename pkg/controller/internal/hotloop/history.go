@@ -13,14 +13,14 @@ type Event struct {
 	UID, Namespace, Name, ResourceVersion string
 	IsAdded, IsDeleted, RaisesGeneration  bool
 
-	// Fields lists the paths of the changed fields. Trigger is the caller's description of the
-	// event, which the Detector returns in a Cause. Both can be nil if Detector.NeedsFields returns
+	// Kind is the kind of the object, Fields lists the paths of the changed fields, and Manager is
+	// the field manager that changed them. All three can be empty if Detector.NeedsFields returns
 	// false for the object.
-	Fields  []string
-	Trigger any
-	// BatchPeriod is how long the event may wait, or 0. An event that waits never enqueues the key
-	// through the Detector, and never starts an iteration.
-	BatchPeriod time.Duration
+	Kind, Manager string
+	Fields        []string
+	// MayWait is true if the caller enqueues the key later by itself. Such an event never enqueues
+	// the key through the Detector, and never starts an iteration.
+	MayWait bool
 }
 
 // Write describes a successful create, update or patch.
@@ -200,7 +200,7 @@ func (o *writtenObject) classifyOtherChange(e Event) eventKind {
 	case own == nil, e.Time.Sub(own.sentAt) >= EchoWindow:
 		return newWork
 	case slices.ContainsFunc(own.fields, isChanged):
-		// Clone the slice before modifying it, because the caller's Trigger also uses it.
+		// Clone the slice before modifying it, because the caller also uses it.
 		own.fields, own.revertedBy = slices.DeleteFunc(slices.Clone(own.fields), isChanged), new(e)
 		return revert
 	case own.isNewSpec && !e.RaisesGeneration:

@@ -71,7 +71,7 @@ func (c *Controller) SetStalled(stage string, count int) {
 
 // recordReconcile records how long a reconcile took and how long its key waited in the queue.
 func (c *Controller) recordReconcile(outcome controller.Outcome) {
-	c.reconcileDuration.WithLabelValues(string(outcome.Type)).Observe(outcome.Duration.Seconds())
+	c.reconcileDuration.WithLabelValues(outcome.Label()).Observe(outcome.Duration.Seconds())
 	c.queueDuration.WithLabelValues(outcome.Priority.String()).Observe(outcome.QueueDuration.Seconds())
 }
 

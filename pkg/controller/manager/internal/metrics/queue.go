@@ -21,7 +21,7 @@ func collectFailing(samples chan<- prometheus.Metric, queue *controller.Queue) {
 		if e.Last.ConsecutiveFailures > 0 {
 			failing++
 			longest = max(longest, time.Since(e.Last.FailingSince))
-			if e.Last.Type != controller.OutcomeTerminal && e.Last.Type != controller.OutcomeBlocked {
+			if e.Last.Loop != nil || e.Last.Type != controller.OutcomeTerminal && e.Last.Type != controller.OutcomeBlocked {
 				retrying++
 			}
 		}

@@ -1,0 +1,284 @@
+package controller
+
+import (
+	"cmp"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/fairqueue"
+)
+
+// scheduler knows the State of each key, and decides which key a worker gets next:
+//
+//	Idle ── Push ──► Queued ── Pop ──► Processing ── done ──► Idle or Delayed
+//
+// It is the storage of client-go's workqueue, which calls Push, Touch, Len and Pop. Those methods
+// carry only a key, so Queue first passes the priority to markDirty, or the delay to setDelay. The
+// scheduler never calls the workqueue or the Queue. It is safe for concurrent use.
+type scheduler struct {
+	mu    sync.Mutex
+	items map[cache.ObjectName]*item // holds no idle key, unless the key is failing
+	order *fairqueue.Queue
+}
+
+// item holds the scheduler's state for one key.
+type item struct {
+	Entry
+	position fairqueue.Item
+
+	// isDirty is true from the moment at which the key is added until its reconcile starts. Adding
+	// the key again during that time could cause a second reconcile for the same triggers.
+	isDirty bool
+	// nextPriority is the highest priority that was requested since the key was last enqueued.
+	nextPriority Priority
+	// changedAt is when the key was last added with Normal or High priority.
+	changedAt  time.Time
+	enqueuedAt time.Time
+	// batchDue is when the wait of the pending batched events ends. It is zero if there are none.
+	batchDue time.Time
+	// scheduled is the retry or requeue that waits for Entry.Due. It moves to elapsed at that time.
+	scheduled, elapsed *Trigger
+}
+
+func newScheduler(shares map[Priority]int) *scheduler {
+	return &scheduler{
+		items: map[cache.ObjectName]*item{},
+		order: fairqueue.New([...]int{shares[PriorityLow], shares[PriorityNormal], shares[PriorityHigh]}),
+	}
+}
+
+// update calls f with the item for the given key, while holding the lock. It creates the item if it
+// does not exist.
+func (s *scheduler) update(key cache.ObjectName, f func(i *item, now time.Time)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i, now := s.items[key], time.Now()
+	if i == nil {
+		i = &item{Entry: Entry{Key: key, State: StateIdle, Since: now}, position: fairqueue.Item{Key: key}}
+		s.items[key] = i
+	}
+	f(i, now)
+}
+
+// markDirty records that a key needs a reconcile with at least the given priority. It reports
+// whether the caller has to add the key to client-go's workqueue.
+func (s *scheduler) markDirty(key cache.ObjectName, priority Priority) (needsAdd bool) {
+	s.update(key, func(i *item, now time.Time) {
+		s.raisePriority(i, priority, now)
+		needsAdd, i.isDirty = !i.isDirty, true
+	})
+	return needsAdd
+}
+
+// startBatch records that a key needs a reconcile within the given period. It reports whether the
+// caller has to start a timer, which is the case unless the key will be reconciled sooner anyway.
+func (s *scheduler) startBatch(key cache.ObjectName, priority Priority, period time.Duration) (needsTimer bool) {
+	s.update(key, func(i *item, now time.Time) {
+		s.raisePriority(i, priority, now)
+		if due := now.Add(period); !i.isDirty && (i.batchDue.IsZero() || due.Before(i.batchDue)) {
+			i.batchDue, needsTimer = due, true
+		}
+	})
+	return needsTimer
+}
+
+// isBatchDue reports whether the key has batched events that cannot wait any longer.
+func (s *scheduler) isBatchDue(key cache.ObjectName) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := s.items[key]
+	return i != nil && !i.batchDue.IsZero() && !time.Now().Before(i.batchDue)
+}
+
+func (s *scheduler) raisePriority(i *item, priority Priority, now time.Time) {
+	i.nextPriority = max(i.nextPriority, priority)
+	if priority > PriorityLow {
+		i.changedAt = now
+	}
+	if i.State == StateQueued {
+		s.enqueue(i, now)
+	}
+}
+
+// setDelay records that client-go's AddAfter will add a key after the given delay.
+func (s *scheduler) setDelay(key cache.ObjectName, delay time.Duration) {
+	s.update(key, func(i *item, now time.Time) {
+		i.checkDue(now)
+		// Keep the earlier of the two times, like client-go's workqueue.
+		if due := now.Add(delay); i.Due.IsZero() || due.Before(i.Due) {
+			i.Due, i.scheduled = due, requeueTrigger
+			if i.Last.ConsecutiveFailures > 0 {
+				i.scheduled = retryTrigger
+			}
+		}
+		if i.State == StateIdle {
+			i.State, i.Since = StateDelayed, now
+		}
+	})
+}
+
+// checkDue notes that the key's delay has elapsed, if it has. An event that enqueues the key
+// earlier does not end the delay, because client-go's timer still adds the key.
+func (i *item) checkDue(now time.Time) {
+	if !i.Due.IsZero() && !i.Due.After(now) {
+		i.Due, i.elapsed = time.Time{}, i.scheduled
+	}
+}
+
+// Push is called by client-go's workqueue for an added key that is neither queued nor processing.
+func (s *scheduler) Push(key cache.ObjectName) { s.update(key, s.enqueue) }
+
+// Touch is called by client-go's workqueue for an added key that is already queued.
+func (s *scheduler) Touch(key cache.ObjectName) { s.update(key, s.enqueue) }
+
+// enqueue adds an item to the fair queue. If the item is already queued, enqueue moves it only if
+// its new priority is higher.
+func (s *scheduler) enqueue(i *item, now time.Time) {
+	priority := i.nextPriority
+	i.nextPriority = PriorityLow
+	if priority == PriorityLow && now.Sub(i.changedAt) < recentChangeWindow {
+		priority = PriorityNormal
+	}
+	if i.State == StateQueued {
+		if priority <= i.Priority {
+			return
+		}
+		s.order.Remove(&i.position)
+	}
+	i.State, i.Since, i.Priority = StateQueued, now, priority
+	i.isDirty, i.enqueuedAt = true, now
+	s.order.Push(&i.position, int(priority), now)
+}
+
+// Len tells client-go's Get whether it can call Pop. It returns 0 if all queued keys belong to
+// namespaces that are at their limit.
+func (s *scheduler) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.order.CanPop() {
+		return 0
+	}
+	return s.order.Len()
+}
+
+// limitNamespaces sets the number of keys of one namespace that can be processed at once. 0 means
+// no limit. client-go wakes no worker when a namespace drops below its limit, so a worker that
+// finishes or abandons a key must call Get next. Only the workers of Queue.Run guarantee that.
+func (s *scheduler) limitNamespaces(workers int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.order.MaxPerNamespace = workers
+}
+
+// Pop is called by client-go's Get, and returns the next key.
+func (s *scheduler) Pop() cache.ObjectName {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	i := s.items[s.order.Pop(now).Key]
+	i.State, i.Since = StateProcessing, now
+	return i.Key
+}
+
+// task describes a key that a worker has taken.
+type task struct {
+	key        cache.ObjectName
+	priority   Priority
+	enqueuedAt time.Time
+	waited     time.Duration
+	triggers   triggerList
+	isDue      bool // a retry or a requeue is among the triggers
+}
+
+// start records that the reconcile of a popped key covers everything that was requested so far. It
+// returns the task, with the given triggers and with the retry or requeue that is due.
+func (s *scheduler) start(key cache.ObjectName, triggers triggerList) task {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := s.items[key] // a dirty key always has an item
+	i.checkDue(i.Since)
+	isDue := i.elapsed != nil
+	// A key has no trigger at all if client-go's timer fired late. The previous reconcile already
+	// reported the retry or requeue, so report it again.
+	if isDue || triggers.isEmpty() {
+		triggers.add(&event{trigger: cmp.Or(i.elapsed, i.scheduled, requeueTrigger)})
+	}
+	i.isDirty, i.nextPriority, i.batchDue, i.elapsed = false, PriorityLow, time.Time{}, nil
+	return task{key: key, priority: i.Priority, enqueuedAt: i.enqueuedAt, waited: i.Since.Sub(i.enqueuedAt), triggers: triggers, isDue: isDue}
+}
+
+// setOutcome stores o as the Entry.Last of its key. It returns o with the failures counted.
+func (s *scheduler) setOutcome(o Outcome) Outcome {
+	s.update(o.Key, func(i *item, _ time.Time) {
+		i.Last = o.after(i.Last)
+		o = i.Last
+	})
+	return o
+}
+
+// abandon stops counting worker time for a key. It is called when a worker gives up waiting for a
+// hanging reconcile. The key stays in the Processing state until the reconcile returns.
+func (s *scheduler) abandon(key cache.ObjectName) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := s.items[key]; i != nil && i.State == StateProcessing {
+		s.order.Finish(&i.position, time.Now())
+		i.Abandoned = true
+	}
+}
+
+// done ends the Processing state of a key.
+func (s *scheduler) done(key cache.ObjectName) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i, now := s.items[key], time.Now()
+	// client-go allows a call to Done without a previous call to Get.
+	if i == nil || i.State != StateProcessing {
+		return
+	}
+	s.order.Finish(&i.position, now)
+	i.State, i.Since, i.Abandoned = StateIdle, now, false
+	if !i.Due.IsZero() {
+		i.State = StateDelayed
+	} else if !i.isDirty && i.batchDue.IsZero() && i.Last.ConsecutiveFailures == 0 {
+		delete(s.items, key)
+	}
+}
+
+// isActive reports whether a key is being processed, or waits for a worker or for its batch.
+func (s *scheduler) isActive(key cache.ObjectName) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := s.items[key]
+	return i != nil && (i.State == StateProcessing || i.isDirty || !i.batchDue.IsZero())
+}
+
+func (s *scheduler) entries() []Entry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	entries := make([]Entry, 0, len(s.items))
+	for _, i := range s.items {
+		e := i.Entry
+		// A key that waits only for its batched events is reported as Delayed.
+		if !i.batchDue.IsZero() && (e.State == StateIdle || e.State == StateDelayed && i.batchDue.Before(e.Due)) {
+			e.State, e.Due, e.isBatched = StateDelayed, i.batchDue, true
+		}
+		entries = append(entries, e)
+	}
+	return entries
+}
+
+// queued returns the number of queued keys.
+func (s *scheduler) queued() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.order.Len()
+}
+
+func (s *scheduler) workerSeconds(priority Priority) float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.order.WorkerSeconds(int(priority), time.Now())
+}
