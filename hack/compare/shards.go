@@ -58,14 +58,14 @@ func runShard(shard string) {
 	o.Shard, o.Namespaces = shard, []string{"default"}
 	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", "", ""
 	m, resource := must(manager.New(o)), corev1.SchemeGroupVersion.WithResource("configmaps")
-	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Controller, error) {
 		configMaps := shared.Namespaced[*corev1.ConfigMap](scope, resource, informer.Options{Sharded: true})
 		configMaps.AddEventHandler(q.EnqueueSelf())
-		return configMaps, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+		return manager.Controller{Primary: configMaps, Reconcile: func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 			time.Sleep(100 * time.Millisecond)
 			fmt.Println(key)
 			return controller.Result{}, nil
-		}, nil
+		}}, nil
 	}
 	check(m.Add(ctx, "wait", controller.Options{}, setUp))
 	log.Fatal("stopped: ", m.Run(ctx))

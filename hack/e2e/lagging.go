@@ -57,16 +57,16 @@ func (f *Fixture) StartLaggingShard(shard string) *LaggingShard {
 	options := func(n int) controller.Options {
 		return controller.Options{OnReconcile: func(o controller.Outcome) { s.Update(func() { s.reconciled[n] = o.StartTime }) }}
 	}
-	setUpWebApp := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUpWebApp := func(scope *shared.Scope, q *controller.Queue) (manager.Controller, error) {
 		c := webapp.New(kubernetes.NewForConfigOrDie(m.Config), client, scope, q, events)
 		s.queues, s.informers = append(s.queues, q), append(s.informers, scope.Informers()...)
-		return c.Primary(), c.Reconcile, nil
+		return manager.Controller{Primary: c.Primary(), Reconcile: c.Reconcile}, nil
 	}
 	f.Must(m.Add(f.Context(), "webapp", options(0), setUpWebApp))
-	setUpRoute := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUpRoute := func(scope *shared.Scope, q *controller.Queue) (manager.Controller, error) {
 		c := applicationroute.New(gatewayclient.NewForConfigOrDie(m.Config), client, scope, q, events, f.RouteOptions)
 		s.queues, s.informers = append(s.queues, q), append(s.informers, scope.Informers()...)
-		return c.Primary(), c.Reconcile, nil
+		return manager.Controller{Primary: c.Primary(), Reconcile: c.Reconcile}, nil
 	}
 	f.Must(m.Add(f.Context(), "route", options(1), setUpRoute))
 	f.RunManager(m)

@@ -53,12 +53,12 @@ func (f *Fixture) RunNamespaceManager(name string) string {
 	m, err := manager.New(o)
 	f.Must(err)
 	namespaces := corev1.SchemeGroupVersion.WithResource("namespaces")
-	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Controller, error) {
 		primary := shared.ClusterWide[*corev1.Namespace](scope, namespaces, informer.Options{})
 		primary.AddEventHandler(q.EnqueueSelf())
-		return primary, func(context.Context, cache.ObjectName) (controller.Result, error) {
+		return manager.Controller{Primary: primary, Reconcile: func(context.Context, cache.ObjectName) (controller.Result, error) {
 			return controller.Result{}, controller.TerminalError(errors.New("the tenant has no budget"))
-		}, nil
+		}}, nil
 	}
 	f.Must(m.Add(f.Context(), name, controller.Options{}, setUp))
 	f.RunManager(m)

@@ -5,8 +5,8 @@ import (
 )
 
 // PausedAnnotation is the key of the annotation that pauses the reconciles of an object, if its
-// controller has opted in with manager.Pausable. The annotation's value is the reason for the
-// pause, and is untrusted text.
+// controller has opted in with manager.Controller.Pausable. The annotation's value is the reason
+// for the pause, and is untrusted text.
 const PausedAnnotation = "steadwatch.tejo.dev/paused"
 
 // IsPaused reports whether o has the pause annotation with a value other than "" or "false". An

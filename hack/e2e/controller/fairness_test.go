@@ -82,10 +82,10 @@ func runProvisioner(f *e2e.Fixture, o *manager.Options, selector, url string) {
 			[]byte(`{"metadata": {"labels": {"provisioned": "true"}}}`), metav1.PatchOptions{})
 		return controller.Result{}, err
 	}
-	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 		primary := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{LabelSelector: selector})
 		primary.AddEventHandler(queue.EnqueueSelf())
-		return primary, provision, nil
+		return manager.Controller{Primary: primary, Reconcile: provision}, nil
 	}
 	f.Must(m.Add(f.Context(), "provisioner", controller.Options{}, setUp))
 	f.RunManager(m)

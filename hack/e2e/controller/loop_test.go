@@ -349,10 +349,10 @@ func TestLoopShowsNoDataOfASecret(t *testing.T) {
 		_, err := secrets.Patch(ctx, "web", types.ApplyPatchType, manifest, metav1.PatchOptions{FieldManager: "rotator"})
 		return controller.Result{}, err
 	}
-	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 		primary := shared.Namespaced[*corev1.Secret](scope, e2e.SecretResource, informer.Options{})
 		primary.AddEventHandler(queue.EnqueueSelf())
-		return primary, rotate, nil
+		return manager.Controller{Primary: primary, Reconcile: rotate}, nil
 	}
 	f.Must(m.Add(t.Context(), "rotator", controller.Options{}, setUp))
 	logger := ktesting.NewLogger(ktesting.NopTL{}, ktesting.NewConfig(ktesting.Verbosity(4), ktesting.BufferLogs(true)))

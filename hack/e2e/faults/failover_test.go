@@ -127,12 +127,12 @@ func plainReplica(f *e2e.Fixture, config *rest.Config) replica {
 	m, err := manager.New(o)
 	f.Must(err)
 	deployments := kubernetes.NewForConfigOrDie(m.Config).AppsV1().Deployments(f.Namespace)
-	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Controller, error) {
 		apps := shared.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, informer.Options{})
 		configs := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
 		apps.AddEventHandler(q.EnqueueSelf())
 		configs.AddEventHandler(q.EnqueueSelf()) // a ConfigMap is named after its WebApp
-		return apps, func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+		return manager.Controller{Primary: apps, Reconcile: func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 			app, err := apps.Get(key)
 			if err != nil {
 				return controller.Result{}, err
@@ -144,7 +144,7 @@ func plainReplica(f *e2e.Fixture, config *rest.Config) replica {
 			deployment := fmt.Appendf(nil, plainDeployment, app.Spec.Image, configMap.Data["key"])
 			_, err = deployments.Patch(ctx, key.Name, types.ApplyPatchType, deployment, metav1.PatchOptions{FieldManager: "plain"})
 			return controller.Result{}, err
-		}, nil
+		}}, nil
 	}
 	f.Must(m.Add(f.Context(), "webapp", controller.Options{}, setUp))
 

@@ -61,14 +61,14 @@ func TestControllersComeAndGo(t *testing.T) {
 	}).Wrap)
 	config.Dial = countingDialer(&connections)
 	m := newBareManager(f, config)
-	permanent := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	permanent := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 		cached := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
 		cached.AddEventHandler(queue.EnqueueSelf())
 		count := func(o any) {
 			f.Check("the next event of the permanent controller", e2e.Equal(o.(*corev1.ConfigMap).Data["n"], fmt.Sprint(events.Add(1)-1)))
 		}
 		cached.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: count, UpdateFunc: func(_, o any) { count(o) }})
-		return cached, func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }, nil
+		return manager.Controller{Primary: cached, Reconcile: func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }}, nil
 	}
 	f.Must(m.Add(t.Context(), "permanent", controller.Options{}, permanent))
 	f.RunManager(m)
@@ -133,20 +133,20 @@ func addUntilReconciled(ctx context.Context, m *manager.Manager, name string, re
 	ctx, stop := context.WithCancel(ctx)
 	ballast := make([]byte, 256<<10) // makes a leaked handler visible in the heap
 	var once sync.Once
-	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 		cached := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
 		own := shared.Namespaced[*corev1.Secret](scope, e2e.SecretResource, informer.Options{LabelSelector: name})
 		cached.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { runtime.KeepAlive(ballast) }})
 		cached.AddEventHandler(queue.EnqueueSelf())
 		own.AddEventHandler(queue.EnqueueSelf())
-		return cached, func(context.Context, cache.ObjectName) (controller.Result, error) {
+		return manager.Controller{Primary: cached, Reconcile: func(context.Context, cache.ObjectName) (controller.Result, error) {
 			once.Do(func() {
 				found, err := cached.List(metav1.NamespaceAll, nil)
 				stop()
 				result <- errors.Join(err, e2e.Equal(len(found), 1))
 			})
 			return controller.Result{}, nil
-		}, nil
+		}}, nil
 	}
 	return m.Add(ctx, name, controller.Options{}, setUp)
 }
@@ -180,15 +180,15 @@ func TestForbiddenKindHoldsUpOnlyItsObject(t *testing.T) {
 	m := newBareManager(f, config)
 
 	var outcomes sync.Map // of the latest reconcile, by name
-	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 		primary := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
 		primary.AddEventHandler(queue.EnqueueSelf())
-		return primary, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+		return manager.Controller{Primary: primary, Reconcile: func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 			resource := corev1.SchemeGroupVersion.WithResource(key.Name)
 			_, err := shared.Namespaced[*metav1.PartialObjectMetadata](scope, resource, informer.Options{}).List(key.Namespace, nil)
 			outcomes.Store(key.Name, fmt.Sprint("error: ", err))
 			return controller.Result{}, err
-		}, nil
+		}}, nil
 	}
 	f.Must(m.Add(t.Context(), "x", controller.Options{Workers: 1}, setUp))
 	f.RunManager(m)

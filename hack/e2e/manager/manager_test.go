@@ -54,15 +54,15 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 	m, err := manager.New(o)
 	f.Must(err)
 	reconciled := make(chan string, 10)
-	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 		shared.Namespaced[*corev1.Secret](scope, e2e.SecretResource, informer.Options{})
 		primary := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
 		primary.AddEventHandler(queue.EnqueueSelf())
-		return primary, func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
+		return manager.Controller{Primary: primary, Reconcile: func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 			reconciled <- key.Namespace
 			<-t.Context().Done()
 			return controller.Result{}, nil
-		}, nil
+		}}, nil
 	}
 	f.Must(m.Add(f.Context(), "x", controller.Options{}, setUp))
 	var taskHasRun atomic.Bool

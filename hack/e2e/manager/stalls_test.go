@@ -21,10 +21,10 @@ func runMiswired(f *e2e.Fixture, o *manager.Options, wire func(*shared.Informer[
 	o.DebugAddress, o.DisableLeaderElection = e2e.FreeAddress(f), true
 	m, err := manager.New(o)
 	f.Must(err)
-	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Primary, controller.ReconcileFunc, error) {
+	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 		apps := shared.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, informer.Options{})
 		wire(apps, queue)
-		return apps, func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }, nil
+		return manager.Controller{Primary: apps, Reconcile: func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }}, nil
 	}
 	f.Must(m.Add(f.Context(), "webapp", controller.Options{}, setUp))
 	f.RunManager(m)

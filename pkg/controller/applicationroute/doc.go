@@ -5,7 +5,7 @@
 // Call [New] in the setup function that you pass to a manager, as cmd/controller does:
 //
 //	c := applicationroute.New(gateway, client, scope, queue, events, applicationroute.Options{})
-//	return c.Primary(), c.Reconcile
+//	return manager.Controller{Primary: c.Primary(), Pausable: true, Reconcile: c.Reconcile}, nil
 //
 // The package is also an example to read and copy. It has the same layout as package webapp:
 //

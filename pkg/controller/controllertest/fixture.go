@@ -1,11 +1,13 @@
 package controllertest
 
 import (
+	"cmp"
 	"errors"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/record"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
@@ -16,7 +18,8 @@ import (
 // Fixture holds a controller for a unit test. Its informers and workers are never started. The test
 // fills the caches and calls Reconcile itself, so the caches do not show the controller's writes.
 type Fixture struct {
-	// Reconcile is the function that the controller's setup function returned.
+	// Reconcile calls the controller as a manager does, so it skips a paused object if the
+	// controller is pausable.
 	Reconcile controller.ReconcileFunc
 
 	t     testing.TB
@@ -30,11 +33,11 @@ func NewFixture(t testing.TB, setup manager.SetupFunc) *Fixture {
 	scope := shared.NewFactory(&rest.Config{}, shared.FactoryOptions{}).NewScope(t.Context())
 	queue := controller.NewQueue("test", controller.Options{})
 	t.Cleanup(queue.ShutDown)
-	_, reconcile, err := setup(scope, queue)
-	if err := errors.Join(err, scope.Err(), queue.Validate()); err != nil {
+	c, err := setup(scope, queue)
+	if err := errors.Join(cmp.Or(err, c.Validate()), scope.Err(), queue.Validate()); err != nil {
 		t.Fatalf("set up the controller: %v", err)
 	}
-	return &Fixture{Reconcile: reconcile, t: t, scope: scope}
+	return &Fixture{Reconcile: c.SkipPaused("test", &record.FakeRecorder{}), t: t, scope: scope}
 }
 
 // AddToCache stores a copy of the object in each informer of the resource, and replaces an earlier

@@ -148,15 +148,15 @@ func TestDrainingReconcileReachesItsCluster(t *testing.T) {
 	west, err := m.AddCluster(ctx, "west", config)
 	checkError(t, "AddCluster", err, "")
 	client := coreclient.NewForConfigOrDie(west.ClientConfig())
-	err = m.Add(ctx, "node", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc, error) {
+	err = m.Add(ctx, "node", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Controller, error) {
 		nodes := shared.ClusterWide[*corev1.Node](s.In(west), corev1.SchemeGroupVersion.WithResource("nodes"), informer.Options{})
 		nodes.AddEventHandler(q.EnqueueSelf())
-		return nodes, func(ctx context.Context, _ cache.ObjectName) (controller.Result, error) {
+		return Controller{Primary: nodes, Reconcile: func(ctx context.Context, _ cache.ObjectName) (controller.Result, error) {
 			stop()
 			_, err := client.ConfigMaps("a").Create(ctx, &corev1.ConfigMap{}, metav1.CreateOptions{})
 			checkError(t, "a write during the graceful shutdown", err, "")
 			return controller.Result{}, nil
-		}, nil
+		}}, nil
 	})
 	checkError(t, "Add", err, "")
 	checkError(t, "Run", m.Run(ctx), "")

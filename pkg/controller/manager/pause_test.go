@@ -28,9 +28,10 @@ func pausedWebApp(reason string) *v1alpha1.WebApp {
 
 func (r *replica) addPausableController(reconcile controller.ReconcileFunc) {
 	r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope,
-		queue *controller.Queue) (Primary, controller.ReconcileFunc, error) {
-		primary, reconcile, err := reconcileWebApps(reconcile)(scope, queue)
-		return Pausable(primary), reconcile, err
+		queue *controller.Queue) (Controller, error) {
+		c, err := reconcileWebApps(reconcile)(scope, queue)
+		c.Pausable = true
+		return c, err
 	})
 }
 
@@ -64,8 +65,8 @@ func TestWhichObjectsArePaused(t *testing.T) {
 				r := newReplica(t, server)
 				var calls atomic.Int32
 				// This controller has no event handler, so only the Manager can enqueue the object.
-				setup := func(scope *shared.Scope, _ *controller.Queue) (Primary, controller.ReconcileFunc, error) {
-					return Pausable(shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})), counting(&calls), nil
+				setup := func(scope *shared.Scope, _ *controller.Queue) (Controller, error) {
+					return Controller{Primary: shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{}), Pausable: true, Reconcile: counting(&calls)}, nil
 				}
 				r.mustAdd("webapp", controller.Options{}, setup)
 				r.start()
@@ -143,10 +144,10 @@ func TestAnnotationHasNoEffectUnlessTheControllerOptsIn(t *testing.T) {
 		r := newReplica(t, server)
 		var calls atomic.Int32
 		r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope,
-			queue *controller.Queue) (Primary, controller.ReconcileFunc, error) {
+			queue *controller.Queue) (Controller, error) {
 			apps := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
 			apps.AddEventHandler(queue.EnqueueSelf())
-			return apps, counting(&calls), nil
+			return Controller{Primary: apps, Reconcile: counting(&calls)}, nil
 		})
 		r.start()
 		app := pausedWebApp("hide me")

@@ -151,7 +151,7 @@ func (p *pipeline) run(t *testing.T, args ...string) {
 	p.startWithContext(klog.NewContext(t.Context(), textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(p)))))
 }
 
-func (p *pipeline) setUp(s *shared.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc, error) {
+func (p *pipeline) setUp(s *shared.Scope, q *controller.Queue) (Controller, error) {
 	apps := shared.Namespaced[*hookedApp](s, webApps, informer.Options{
 		Transform: func(o informer.Object) { p.passes("transform", o.GetNamespace()) },
 		Indexers: cache.Indexers{"hooked": func(any) ([]string, error) {
@@ -172,7 +172,7 @@ func (p *pipeline) setUp(s *shared.Scope, q *controller.Queue) (Primary, control
 	}))
 	client, events := versioned.NewForConfigOrDie(p.Config).PlatformV1alpha1(), p.NewRecorder(scheme.Scheme)
 
-	return Pausable(apps), func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+	return Controller{Primary: apps, Pausable: true, Reconcile: func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 		time.Sleep(time.Millisecond)
 		cached, err := apps.Get(key)
 		if err != nil || !p.passes("reconcile", key.Namespace) {
@@ -192,7 +192,7 @@ func (p *pipeline) setUp(s *shared.Scope, q *controller.Queue) (Primary, control
 		klog.FromContext(ctx).Info("Updating")
 		_, err = client.WebApps(key.Namespace).Update(ctx, app, metav1.UpdateOptions{})
 		return controller.Result{}, err
-	}, nil
+	}}, nil
 }
 
 // editApps stores the given generation of count WebApps. Their status describes generation 1.

@@ -82,7 +82,7 @@ func (h *healthyRun) startReplica() *replica {
 		args = append(args, "--shard=blue")
 	}
 	r := newReplica(h.t, h, args...)
-	r.mustAdd("webapp", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc, error) {
+	r.mustAdd("webapp", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Controller, error) {
 		apps := shared.Namespaced[*v1alpha1.WebApp](s, webApps, informer.Options{Sharded: true})
 		shared.Namespaced[*corev1.ConfigMap](s, corev1.SchemeGroupVersion.WithResource("configmaps"), informer.Options{})
 		if h.HasMissingCRD {
@@ -91,10 +91,10 @@ func (h *healthyRun) startReplica() *replica {
 		}
 		if h.HasOneKey {
 			apps.AddEventHandler(q.Enqueue(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Name: "config"}} }))
-			return nil, h.reconcile, nil
+			return Controller{Reconcile: h.reconcile}, nil
 		}
 		apps.AddEventHandler(q.EnqueueSelf())
-		return Pausable(apps), h.reconcile, nil
+		return Controller{Primary: apps, Pausable: true, Reconcile: h.reconcile}, nil
 	})
 	r.startWithContext(klog.NewContext(h.t.Context(), textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(io.Discard)))))
 	return r

@@ -63,10 +63,10 @@ func observe[T informer.Type](t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
 		r := newReplica(t, server, "--leader-elect=false")
-		r.mustAdd("webapp", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Primary, controller.ReconcileFunc, error) {
+		r.mustAdd("webapp", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Controller, error) {
 			apps := shared.Namespaced[T](s, webApps, informer.Options{})
 			apps.AddEventHandler(q.EnqueueSelf())
-			return Pausable(apps), succeed, nil
+			return Controller{Primary: apps, Pausable: true, Reconcile: succeed}, nil
 		})
 		r.start()
 		for n, fields := range []string{

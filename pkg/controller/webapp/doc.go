@@ -4,7 +4,7 @@
 // Call [New] in the setup function that you pass to a manager, as cmd/controller does:
 //
 //	c := webapp.New(kube, client, scope, queue, events)
-//	return c.Primary(), c.Reconcile
+//	return manager.Controller{Primary: c.Primary(), Pausable: true, Reconcile: c.Reconcile}, nil
 //
 // The package is also an example to read and copy. It has the same layout as package
 // applicationroute:

@@ -28,7 +28,7 @@
 //
 // # Files
 //
-// The files form six layers. Each file uses only the files that are listed before it.
+// The files form six layers.
 //
 // The scenario:
 //

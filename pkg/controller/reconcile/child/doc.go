@@ -37,7 +37,7 @@
 //   - A child was applied for a later generation of the owner.
 //   - A child is in a different shard than the owner.
 //   - A child was deleted after the Set created it.
-//   - Another writer has changed a child, and the controller can be paused.
+//   - Another writer has changed a child, perhaps after pausing its owner.
 //
 // The Set then reads the owner from the API server, by calling Refresh on the owner's informer. If
 // the owner is indeed stale, the Set returns [ErrOwnerStale]. If the read fails, the Set still
@@ -59,7 +59,7 @@
 //
 // # Reading order
 //
-// Each file uses only the files above it. The first files do not depend on a Set:
+// Start with apply.go. The first files do not depend on a Set:
 //
 //	client.go         adapts generated and dynamic clients
 //	unstructured.go   normalizes a configuration
@@ -70,12 +70,12 @@
 //
 // The other files build up the Set:
 //
-//	set.go            declares the Set, sends its requests, and finds the fields that it owns
+//	set.go            declares the Owner and the Set
 //	trim.go           NewTrimmer drops the metadata that Apply does not read
 //	owner.go          sets the owner reference, detects a stale owner, and decides on adoption
 //	create.go         Set.Create creates a child
 //	prune.go          Set.List, Set.Prune and Set.Delete find and delete children
-//	fields.go         finds the configured fields that the Set no longer owns
+//	fields.go         finds the fields that the Set owns, and those that it has lost
 //	drift.go          finds out who has changed those fields, and reports the revert
 //	contested.go      slows down the reverts of a field that another writer keeps changing
 //	dryrun.go         checks that a child is valid without the excluded fields
