@@ -41,10 +41,10 @@ func watchIngresses(scope *shared.Scope, queue *controller.Queue) *shared.Inform
 		}
 		return keys, nil
 	}}
-	ingresses := shared.Namespaced[*networkingv1.Ingress](scope, ingressResource, informer.Options{Indexers: indexers})
+	ingresses := shared.Namespaced[*networkingv1.Ingress](scope, ingressResource, shared.Options{Indexers: indexers})
 	ingresses.AddEventHandler(queue.EnqueueSelf())
 
-	secrets := shared.Namespaced[*metav1.PartialObjectMetadata](scope, secretResource, informer.Options{Transform: keepOnlyIdentity})
+	secrets := shared.Namespaced[*metav1.PartialObjectMetadata](scope, secretResource, shared.Options{Transform: keepOnlyIdentity})
 	secrets.AddEventHandler(queue.EnqueueByIndex(ingresses.GetIndexer(), "secret"))
 	return ingresses
 }
@@ -155,12 +155,12 @@ func BenchmarkSecretCache(b *testing.B) {
 		return float64(stats.HeapAlloc) / (1 << 20)
 	}
 	for name, request := range map[string]func(*shared.Scope){
-		"full": func(s *shared.Scope) { shared.Namespaced[*corev1.Secret](s, secretResource, informer.Options{}) },
+		"full": func(s *shared.Scope) { shared.Namespaced[*corev1.Secret](s, secretResource, shared.Options{}) },
 		"metadata": func(s *shared.Scope) {
-			shared.Namespaced[*metav1.PartialObjectMetadata](s, secretResource, informer.Options{})
+			shared.Namespaced[*metav1.PartialObjectMetadata](s, secretResource, shared.Options{})
 		},
 		"identity": func(s *shared.Scope) {
-			shared.Namespaced[*metav1.PartialObjectMetadata](s, secretResource, informer.Options{Transform: keepOnlyIdentity})
+			shared.Namespaced[*metav1.PartialObjectMetadata](s, secretResource, shared.Options{Transform: keepOnlyIdentity})
 		},
 	} {
 		before := heap()

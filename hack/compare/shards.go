@@ -59,7 +59,7 @@ func runShard(shard string) {
 	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", "", ""
 	m, resource := must(manager.New(o)), corev1.SchemeGroupVersion.WithResource("configmaps")
 	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Controller, error) {
-		configMaps := shared.Namespaced[*corev1.ConfigMap](scope, resource, informer.Options{Sharded: true})
+		configMaps := shared.Namespaced[*corev1.ConfigMap](scope, resource, shared.Options{Sharded: true})
 		configMaps.AddEventHandler(q.EnqueueSelf())
 		return manager.Controller{Primary: configMaps, Reconcile: func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 			time.Sleep(100 * time.Millisecond)

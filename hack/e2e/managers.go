@@ -16,7 +16,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -54,7 +53,7 @@ func (f *Fixture) RunNamespaceManager(name string) string {
 	f.Must(err)
 	namespaces := corev1.SchemeGroupVersion.WithResource("namespaces")
 	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Controller, error) {
-		primary := shared.ClusterWide[*corev1.Namespace](scope, namespaces, informer.Options{})
+		primary := shared.ClusterWide[*corev1.Namespace](scope, namespaces, shared.Options{})
 		primary.AddEventHandler(q.EnqueueSelf())
 		return manager.Controller{Primary: primary, Reconcile: func(context.Context, cache.ObjectName) (controller.Result, error) {
 			return controller.Result{}, controller.TerminalError(errors.New("the tenant has no budget"))

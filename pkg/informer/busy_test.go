@@ -24,7 +24,7 @@ func forBothEntryPoints(t *testing.T, test func(t *testing.T, server *busyServer
 			server := newBusyServer(t, 1)
 			var i cache.SharedIndexInformer = newTestInformer[*Widget](t, server.config(), widgets, Options{})
 			if name == "ListerWatcher" {
-				source, err := NewListerWatcher[*Widget](server.config(), widgets, Options{})
+				source, err := NewListerWatcher[*Widget](server.config(), widgets, ListerWatcherOptions{})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -56,7 +56,7 @@ func newContractFixture(t *testing.T, setup string) *contractFixture {
 		return f
 	case ourListerWatcher:
 		var err error
-		lw, err = NewListerWatcher[*unstructured.Unstructured](config, widgets, Options{Namespace: "n"})
+		lw, err = NewListerWatcher[*unstructured.Unstructured](config, widgets, ListerWatcherOptions{Namespace: "n"})
 		f.must(err)
 	}
 	indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}

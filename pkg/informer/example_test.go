@@ -48,7 +48,7 @@ func ExampleNewListerWatcher() {
 	defer cancel()
 
 	resource := appsv1.SchemeGroupVersion.WithResource("deployments")
-	lw, err := informer.NewListerWatcher[*appsv1.Deployment](config, resource, informer.Options{})
+	lw, err := informer.NewListerWatcher[*appsv1.Deployment](config, resource, informer.ListerWatcherOptions{})
 	if err != nil {
 		log.Fatal(err)
 	}

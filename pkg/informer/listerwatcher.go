@@ -3,11 +3,12 @@ package informer
 import (
 	"context"
 	"errors"
-	"fmt"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/sharding"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -31,7 +32,7 @@ import (
 // Create one ListerWatcher for each informer or Reflector, because each list or watch ends the
 // previous request. Exists and Undecodable are safe for concurrent use.
 //
-// Prefer Options.Transform to a transform on client-go's informer. The ListerWatcher keeps a
+// Prefer the option Transform to a transform on client-go's informer. The ListerWatcher keeps a
 // pointer to each object that it has delivered, so a transform that returns a smaller copy saves no
 // memory. A transform that modifies the object must be idempotent, and must not write to the
 // namespace, name or UID.
@@ -42,46 +43,36 @@ type ListerWatcher struct {
 	cluster string
 }
 
-// NewListerWatcher returns a ListerWatcher for objects of type T. It sends no request.
-//
-// The options that apply are Cluster, Namespace, LabelSelector, FieldSelector, ShardSelector,
-// Transform and IdleTimeout. NewListerWatcher returns an error if any other option is set. It also
-// returns the errors of [New].
-func NewListerWatcher[T Type](config *rest.Config, resource schema.GroupVersionResource, o Options) (*ListerWatcher, error) {
-	if err := o.validateForListerWatcher(); err != nil {
-		return nil, fmt.Errorf("ListerWatcher for %v: %w", resource.GroupResource(), err)
-	}
-	o = o.withDefaults()
+// ListerWatcherOptions configures a ListerWatcher. Each field has the same meaning as in [Options].
+type ListerWatcherOptions struct {
+	Cluster                      string
+	Namespace                    string
+	LabelSelector, FieldSelector string
+	ShardSelector                sharding.Selector
+	Transform                    func(Object)
+	// IdleTimeout defaults to 30 seconds.
+	IdleTimeout time.Duration
+}
+
+// NewListerWatcher returns a ListerWatcher for objects of type T. It sends no request. It returns
+// an error if config or a selector is invalid, or if the idle timeout is negative.
+func NewListerWatcher[T Type](config *rest.Config, resource schema.GroupVersionResource,
+	options ListerWatcherOptions) (*ListerWatcher, error) {
+	o := Options{
+		Namespace:     options.Namespace,
+		LabelSelector: options.LabelSelector,
+		FieldSelector: options.FieldSelector,
+		ShardSelector: options.ShardSelector,
+		Transform:     options.Transform,
+		IdleTimeout:   options.IdleTimeout,
+	}.withDefaults()
 	connection, err := connect(config, resource, o)
 	if err != nil {
 		return nil, err
 	}
 	source := newListWatch(connection, *new(T), resource, o)
 	source.skipUndecodable = true
-	return &ListerWatcher{source: source, cluster: o.Cluster}, nil
-}
-
-// validateForListerWatcher returns an error if o sets an option that needs an Informer.
-func (o Options) validateForListerWatcher() error {
-	const useNew = "leave it unset, or use informer.New"
-	for _, option := range []struct {
-		name   string
-		isSet  bool
-		advice string
-	}{
-		{"Indexers", len(o.Indexers) > 0, "pass the indexers to client-go's informer"},
-		{"ResyncPeriod", o.ResyncPeriod != 0, "pass the period to client-go's informer"},
-		{"InformerName", o.InformerName != nil, "pass the name to client-go's informer"},
-		{"Optional", o.Optional, useNew},
-		{"NotifyUndecodable", o.NotifyUndecodable, useNew},
-		{"Monitor", o.Monitor != nil, useNew},
-		{"ConsistencyCheckInterval", o.ConsistencyCheckInterval != 0, useNew},
-	} {
-		if option.isSet {
-			return fmt.Errorf("the option %s has no effect here: %s", option.name, option.advice)
-		}
-	}
-	return nil
+	return &ListerWatcher{source: source, cluster: options.Cluster}, nil
 }
 
 // Undecodable returns the error for each object whose latest version cannot be decoded. Each call
@@ -138,6 +129,10 @@ func (lw *ListerWatcher) Watch(o metav1.ListOptions) (watch.Interface, error) {
 	return lw.WatchWithContext(context.Background(), o)
 }
 
+// IsWatchListSemanticsUnSupported returns true, which makes a Reflector list before it watches. The
+// initial events of a watch would lack the last good versions.
+func (*ListerWatcher) IsWatchListSemanticsUnSupported() bool { return true }
+
 func (lw *ListerWatcher) withLogger(ctx context.Context) context.Context {
 	return klog.NewContext(ctx, lw.source.logger(ctx, lw.cluster))
 }
@@ -147,7 +142,7 @@ func validateListOptions(o metav1.ListOptions) error {
 	if o.LabelSelector != "" || o.FieldSelector != "" || o.ShardSelector != "" {
 		return errors.New("a selector in ListOptions is not supported: pass the selector to NewListerWatcher")
 	}
-	// Initial events would lack the last good versions. A Reflector lists after this error.
+	// A Reflector asks for initial events only if a wrapper hides IsWatchListSemanticsUnSupported.
 	if ptr.Deref(o.SendInitialEvents, false) {
 		return errors.New("SendInitialEvents is not supported: list first, and then watch")
 	}

@@ -3,9 +3,6 @@ package informer
 import (
 	"context"
 	"net/http"
-	"reflect"
-	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -14,13 +11,13 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/listers"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/watchlist"
 )
 
 func newWidgetListerWatcher(t *testing.T, server *fakeServer) *ListerWatcher {
 	t.Helper()
-	lw, err := NewListerWatcher[*Widget](server.config(), widgets, Options{})
+	lw, err := NewListerWatcher[*Widget](server.config(), widgets, ListerWatcherOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,27 +39,9 @@ func TestGeneratedListerListsTheDecodableObjects(t *testing.T) {
 	})
 }
 
-// A new option fails this test until someone has decided whether it applies to a ListerWatcher.
-func TestListerWatcherRejectsOptionsWithoutEffect(t *testing.T) {
-	supported := []string{"Cluster", "Namespace", "LabelSelector", "FieldSelector", "ShardSelector", "Transform", "IdleTimeout"}
-	rejected := map[string]Options{
-		"Sharded":                  {Sharded: true},
-		"Optional":                 {Optional: true},
-		"Indexers":                 {Indexers: cache.Indexers{"a": cache.MetaNamespaceIndexFunc}},
-		"NotifyUndecodable":        {NotifyUndecodable: true},
-		"Monitor":                  {Monitor: &Monitor{}},
-		"ResyncPeriod":             {ResyncPeriod: 1},
-		"InformerName":             {InformerName: &cache.InformerName{}},
-		"ConsistencyCheckInterval": {ConsistencyCheckInterval: 1},
-	}
-	for field := range reflect.TypeFor[Options]().Fields() {
-		if slices.Contains(supported, field.Name) {
-			continue
-		}
-		_, err := NewListerWatcher[*Widget](&rest.Config{}, widgets, rejected[field.Name])
-		if err == nil || !strings.Contains(err.Error(), field.Name) {
-			t.Errorf("got the error %v, want an error that names %s", err, field.Name)
-		}
+func TestListerWatcherOptsOutOfWatchList(t *testing.T) {
+	if !watchlist.DoesClientNotSupportWatchListSemantics(&ListerWatcher{}) {
+		t.Error("client-go would ask the ListerWatcher for initial events")
 	}
 }
 
@@ -114,7 +93,7 @@ func TestTransformOfClientGoNeverGetsAnObjectTwice(t *testing.T) {
 func TestSkippedEventAdvancesAReflectorOfUnstructuredObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10)))
-		lw, err := NewListerWatcher[*unstructured.Unstructured](server.config(), widgets, Options{Transform: func(Object) { panic("bug") }})
+		lw, err := NewListerWatcher[*unstructured.Unstructured](server.config(), widgets, ListerWatcherOptions{Transform: func(Object) { panic("bug") }})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,9 +21,8 @@ import (
 // New returns an Informer for objects of type T, with an index by namespace. The informer sends no
 // requests until it is started.
 //
-// New returns an error only if config, the label selector or the shard selector is invalid, if
-// Options.IdleTimeout or Options.ConsistencyCheckInterval is negative, or if Options.Sharded is
-// set.
+// New returns an error only if config, the label selector or the shard selector is invalid, or if
+// Options.IdleTimeout or Options.ConsistencyCheckInterval is negative.
 func New[T Type](config *rest.Config, resource schema.GroupVersionResource, o Options) (*Informer, error) {
 	namespaces := []string{o.Namespace}
 	o.Namespace = ""

@@ -69,13 +69,13 @@ func run(ctx context.Context) error {
 	kube := kubernetes.NewForConfigOrDie(config)
 
 	// Part 1: client-go's informers get their objects from Steadwatch's ListerWatchers.
-	fooSource, err := informer.NewListerWatcher[*api.Foo](config, api.SchemeGroupVersion.WithResource("foos"), informer.Options{})
+	fooSource, err := informer.NewListerWatcher[*api.Foo](config, api.SchemeGroupVersion.WithResource("foos"), informer.ListerWatcherOptions{})
 	if err != nil {
 		return err
 	}
 	foos := cache.NewSharedIndexInformer(fooSource, &api.Foo{}, 0, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
 	deploymentSource, err := informer.NewListerWatcher[*appsv1.Deployment](config,
-		appsv1.SchemeGroupVersion.WithResource("deployments"), informer.Options{})
+		appsv1.SchemeGroupVersion.WithResource("deployments"), informer.ListerWatcherOptions{})
 	if err != nil {
 		return err
 	}

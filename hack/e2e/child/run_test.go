@@ -24,7 +24,6 @@ import (
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -177,7 +176,7 @@ func (b *bench) play(steps []step) finding {
 	r := &run{
 		bench:   b,
 		owner:   &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "owner", UID: "owner-uid"}},
-		cached:  shared.Namespaced[object](scope, b.resource, informer.Options{}),
+		cached:  shared.Namespaced[object](scope, b.resource, shared.Options{}),
 		desired: base, accepted: base, applied: with(base, "spec", nil), theirs: map[string]any{},
 	}
 	r.set = r.newSet()
@@ -207,7 +206,7 @@ func (b *bench) play(steps []step) finding {
 func (r *run) newSet() *child.Set[object] {
 	// The Set shares r.cached, because it requests an informer with the same options.
 	owners := shared.Namespaced[*corev1.ServiceAccount](r.cached.Scope(), ownerKind.GroupVersion().WithResource("serviceaccounts"),
-		informer.Options{})
+		shared.Options{})
 	queue := controller.NewQueue("", controller.Options{})
 	queue.ShutDown()
 	owner := child.NewOwner(owners, ownerKind.Kind, queue, nil, fieldManager)

@@ -17,7 +17,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -83,7 +82,7 @@ func runProvisioner(f *e2e.Fixture, o *manager.Options, selector, url string) {
 		return controller.Result{}, err
 	}
 	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
-		primary := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{LabelSelector: selector})
+		primary := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, shared.Options{LabelSelector: selector})
 		primary.AddEventHandler(queue.EnqueueSelf())
 		return manager.Controller{Primary: primary, Reconcile: provision}, nil
 	}

@@ -28,7 +28,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -350,7 +349,7 @@ func TestLoopShowsNoDataOfASecret(t *testing.T) {
 		return controller.Result{}, err
 	}
 	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
-		primary := shared.Namespaced[*corev1.Secret](scope, e2e.SecretResource, informer.Options{})
+		primary := shared.Namespaced[*corev1.Secret](scope, e2e.SecretResource, shared.Options{})
 		primary.AddEventHandler(queue.EnqueueSelf())
 		return manager.Controller{Primary: primary, Reconcile: rotate}, nil
 	}

@@ -24,7 +24,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -128,8 +127,8 @@ func plainReplica(f *e2e.Fixture, config *rest.Config) replica {
 	f.Must(err)
 	deployments := kubernetes.NewForConfigOrDie(m.Config).AppsV1().Deployments(f.Namespace)
 	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Controller, error) {
-		apps := shared.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, informer.Options{})
-		configs := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
+		apps := shared.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, shared.Options{})
+		configs := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, shared.Options{})
 		apps.AddEventHandler(q.EnqueueSelf())
 		configs.AddEventHandler(q.EnqueueSelf()) // a ConfigMap is named after its WebApp
 		return manager.Controller{Primary: apps, Reconcile: func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {

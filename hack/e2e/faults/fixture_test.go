@@ -98,7 +98,7 @@ func startInformers(f *e2e.Fixture, of library, config *rest.Config, resources [
 	if of == steadwatch {
 		factory := shared.NewFactory(config, shared.FactoryOptions{Namespaces: namespaces})
 		for _, resource := range resources {
-			cached := shared.Namespaced[*unstructured.Unstructured](factory.NewScope(f.Context()), resource, informer.Options{})
+			cached := shared.Namespaced[*unstructured.Unstructured](factory.NewScope(f.Context()), resource, shared.Options{})
 			for _, i := range cached.Informers() {
 				informers = append(informers, i)
 			}

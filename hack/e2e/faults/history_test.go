@@ -195,7 +195,7 @@ func newHistoryWriter(f *e2e.Fixture, of library, config *rest.Config, resource 
 	config.QPS = -1
 	if of == steadwatch {
 		factory := shared.NewFactory(config, shared.FactoryOptions{Namespaces: []string{f.Namespace}})
-		cached := shared.Namespaced[*sized](factory.NewScope(f.Context()), resource, informer.Options{
+		cached := shared.Namespaced[*sized](factory.NewScope(f.Context()), resource, shared.Options{
 			LabelSelector: historySelector,
 			// Short intervals, for many recoveries in a short time.
 			IdleTimeout:              6 * time.Second,

@@ -28,7 +28,7 @@ func TestFinalizerOfUndecodable(t *testing.T) {
 	f.Must(err)
 	factory := shared.NewFactory(f.ControlPlane.Config(), shared.FactoryOptions{Namespaces: []string{f.Namespace}})
 	scope := factory.NewScope(f.Context())
-	routes := shared.Namespaced[*networking.ApplicationRoute](scope, applicationroute.Resource, informer.Options{})
+	routes := shared.Namespaced[*networking.ApplicationRoute](scope, applicationroute.Resource, shared.Options{})
 	factory.Start(t.Context())
 	informer.WaitForCacheSync(t.Context(), factory.Informers()...)
 	_, err = listers.NewApplicationRouteLister(routes.GetIndexer()).ApplicationRoutes(f.Namespace).Get("bad")

@@ -43,12 +43,12 @@ func TestReadYourWrites(t *testing.T) {
 		return next.RoundTrip(r)
 	}), shared.FactoryOptions{Namespaces: []string{f.Namespace}})
 	scope := factory.NewScope(f.Context())
-	selected := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{LabelSelector: "!other"})
-	stripped := informer.Options{Transform: informer.StripManagedFields}
+	selected := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, shared.Options{LabelSelector: "!other"})
+	stripped := shared.Options{Transform: informer.StripManagedFields}
 	partial := shared.Namespaced[*metav1.PartialObjectMetadata](scope, e2e.ConfigMapResource, stripped)
-	routes := shared.Namespaced[*networking.ApplicationRoute](scope, applicationroute.Resource, informer.Options{})
+	routes := shared.Namespaced[*networking.ApplicationRoute](scope, applicationroute.Resource, shared.Options{})
 	namespaceResource := corev1.SchemeGroupVersion.WithResource("namespaces")
-	namespaces := shared.ClusterWide[*corev1.Namespace](scope, namespaceResource, informer.Options{})
+	namespaces := shared.ClusterWide[*corev1.Namespace](scope, namespaceResource, shared.Options{})
 	factory.Start(ctx)
 	informer.WaitForCacheSync(ctx, factory.Informers()...)
 
@@ -134,7 +134,7 @@ func TestEvictionCountsAsDelete(t *testing.T) {
 				return next.RoundTrip(r)
 			}), shared.FactoryOptions{Namespaces: []string{f.Namespace}})
 			podResource := corev1.SchemeGroupVersion.WithResource("pods")
-			pods := shared.Namespaced[*corev1.Pod](factory.NewScope(f.Context()), podResource, informer.Options{})
+			pods := shared.Namespaced[*corev1.Pod](factory.NewScope(f.Context()), podResource, shared.Options{})
 			factory.Start(ctx)
 			informer.WaitForCacheSync(ctx, factory.Informers()...)
 			config := factory.ClientConfig()

@@ -25,7 +25,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -62,7 +61,7 @@ func TestControllersComeAndGo(t *testing.T) {
 	config.Dial = countingDialer(&connections)
 	m := newBareManager(f, config)
 	permanent := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
-		cached := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
+		cached := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, shared.Options{})
 		cached.AddEventHandler(queue.EnqueueSelf())
 		count := func(o any) {
 			f.Check("the next event of the permanent controller", e2e.Equal(o.(*corev1.ConfigMap).Data["n"], fmt.Sprint(events.Add(1)-1)))
@@ -134,8 +133,8 @@ func addUntilReconciled(ctx context.Context, m *manager.Manager, name string, re
 	ballast := make([]byte, 256<<10) // makes a leaked handler visible in the heap
 	var once sync.Once
 	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
-		cached := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
-		own := shared.Namespaced[*corev1.Secret](scope, e2e.SecretResource, informer.Options{LabelSelector: name})
+		cached := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, shared.Options{})
+		own := shared.Namespaced[*corev1.Secret](scope, e2e.SecretResource, shared.Options{LabelSelector: name})
 		cached.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { runtime.KeepAlive(ballast) }})
 		cached.AddEventHandler(queue.EnqueueSelf())
 		own.AddEventHandler(queue.EnqueueSelf())
@@ -181,11 +180,11 @@ func TestForbiddenKindHoldsUpOnlyItsObject(t *testing.T) {
 
 	var outcomes sync.Map // of the latest reconcile, by name
 	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
-		primary := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
+		primary := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, shared.Options{})
 		primary.AddEventHandler(queue.EnqueueSelf())
 		return manager.Controller{Primary: primary, Reconcile: func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 			resource := corev1.SchemeGroupVersion.WithResource(key.Name)
-			_, err := shared.Namespaced[*metav1.PartialObjectMetadata](scope, resource, informer.Options{}).List(key.Namespace, nil)
+			_, err := shared.Namespaced[*metav1.PartialObjectMetadata](scope, resource, shared.Options{}).List(key.Namespace, nil)
 			outcomes.Store(key.Name, fmt.Sprint("error: ", err))
 			return controller.Result{}, err
 		}}, nil

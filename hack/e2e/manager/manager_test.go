@@ -22,7 +22,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -55,8 +54,8 @@ func TestManagerWaitsForEachNamespace(t *testing.T) {
 	f.Must(err)
 	reconciled := make(chan string, 10)
 	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
-		shared.Namespaced[*corev1.Secret](scope, e2e.SecretResource, informer.Options{})
-		primary := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, informer.Options{})
+		shared.Namespaced[*corev1.Secret](scope, e2e.SecretResource, shared.Options{})
+		primary := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, shared.Options{})
 		primary.AddEventHandler(queue.EnqueueSelf())
 		return manager.Controller{Primary: primary, Reconcile: func(_ context.Context, key cache.ObjectName) (controller.Result, error) {
 			reconciled <- key.Namespace

@@ -12,7 +12,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -22,7 +21,7 @@ func runMiswired(f *e2e.Fixture, o *manager.Options, wire func(*shared.Informer[
 	m, err := manager.New(o)
 	f.Must(err)
 	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
-		apps := shared.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, informer.Options{})
+		apps := shared.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, shared.Options{})
 		wire(apps, queue)
 		return manager.Controller{Primary: apps, Reconcile: func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }}, nil
 	}

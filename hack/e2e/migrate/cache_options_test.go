@@ -24,7 +24,6 @@ import (
 
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 )
 
@@ -55,7 +54,7 @@ func TestCacheOptions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			plain := readAll(t, startCache(t, x, options))
-			options.NewInformer = adapter.NewInformerFunc(x.config, informer.Options{})
+			options.NewInformer = adapter.NewInformerFunc(x.config, adapter.CacheOptions{})
 			ours := readAll(t, startCache(t, x, options))
 			for read := range plain {
 				// Only in these namespaces: the API server creates objects of its own at any time.
@@ -82,7 +81,7 @@ func annotateCopy(object any) (any, error) {
 func TestFirstGetLeavesNothingInTheCache(t *testing.T) {
 	f := newRouteFixture(t)
 	f.createRoute("a", "1s")
-	c, err := cache.New(f.config, cache.Options{NewInformer: adapter.NewInformerFunc(f.config, informer.Options{})})
+	c, err := cache.New(f.config, cache.Options{NewInformer: adapter.NewInformerFunc(f.config, adapter.CacheOptions{})})
 	must(t, err)
 	runUntilCleanup(t, c.Start)
 	waitForSync(t, c)

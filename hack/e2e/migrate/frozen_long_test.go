@@ -9,7 +9,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 )
 
@@ -25,7 +24,7 @@ func TestSilentWatchIsReopened(t *testing.T) {
 	ownConnection := proxy.Config()
 	ownConnection.Proxy = http.ProxyFromEnvironment // client-go shares connections otherwise
 	plain := startRouteOperator(t, ownConnection, options)
-	options.NewInformer = adapter.NewInformerFunc(proxy.Config(), informer.Options{})
+	options.NewInformer = adapter.NewInformerFunc(proxy.Config(), adapter.CacheOptions{})
 	ours := startRouteOperator(t, proxy.Config(), options)
 
 	// Only an open watch can deliver a change that follows the list.

@@ -69,7 +69,7 @@ func withControllerRuntime(e environment) (operator, error) {
 
 	monitor := &informer.Monitor{EventSource: "my-operator"}
 	registry.MustRegister(informermetrics.NewCollector(monitor))
-	options.Cache.NewInformer = adapter.NewInformerFunc(config, informer.Options{Monitor: monitor})
+	options.Cache.NewInformer = adapter.NewInformerFunc(config, adapter.CacheOptions{Monitor: monitor})
 	manager, err := ctrl.NewManager(config, options)
 	if err != nil {
 		return operator{}, err

@@ -20,7 +20,6 @@ import (
 
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 )
 
@@ -154,7 +153,7 @@ func TestUndecodableObjectStopsOnlyItself(t *testing.T) {
 			}
 		},
 	})
-	newInformer := adapter.NewInformerFunc(f.config, informer.Options{NotifyUndecodable: true})
+	newInformer := adapter.NewInformerFunc(f.config, adapter.CacheOptions{NotifyUndecodable: true})
 	ours := startRouteOperator(t, f.config, cache.Options{NewInformer: newInformer})
 
 	ours.waitUntilRead(f.key("good"), "5s")

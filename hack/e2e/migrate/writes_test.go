@@ -46,7 +46,7 @@ func newManager(config *rest.Config, namespace string, readsItsWrites bool) (ctr
 		Controller: ctrlconfig.Controller{SkipNameValidation: new(true)},
 	}
 	monitor := &informer.Monitor{}
-	options.Cache.NewInformer = adapter.NewInformerFunc(config, informer.Options{Monitor: monitor})
+	options.Cache.NewInformer = adapter.NewInformerFunc(config, adapter.CacheOptions{Monitor: monitor})
 	if !readsItsWrites {
 		return ctrl.NewManager(config, options)
 	}

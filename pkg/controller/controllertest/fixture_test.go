@@ -10,7 +10,6 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/manager"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -20,7 +19,7 @@ func TestFixtureSkipsAPausedObjectOnlyIfTheControllerIsPausable(t *testing.T) {
 	for pausable, want := range map[bool]string{true: "paused", false: "reconciled"} {
 		f := NewFixture(t, func(scope *shared.Scope, _ *controller.Queue) (manager.Controller, error) {
 			return manager.Controller{
-				Primary:  shared.ClusterWide[*corev1.Node](scope, resource, informer.Options{}),
+				Primary:  shared.ClusterWide[*corev1.Node](scope, resource, shared.Options{}),
 				Pausable: pausable,
 				Reconcile: func(context.Context, cache.ObjectName) (controller.Result, error) {
 					return controller.Result{Reason: "reconciled"}, nil

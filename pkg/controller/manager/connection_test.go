@@ -22,7 +22,6 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
@@ -149,7 +148,7 @@ func TestDrainingReconcileReachesItsCluster(t *testing.T) {
 	checkError(t, "AddCluster", err, "")
 	client := coreclient.NewForConfigOrDie(west.ClientConfig())
 	err = m.Add(ctx, "node", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Controller, error) {
-		nodes := shared.ClusterWide[*corev1.Node](s.In(west), corev1.SchemeGroupVersion.WithResource("nodes"), informer.Options{})
+		nodes := shared.ClusterWide[*corev1.Node](s.In(west), corev1.SchemeGroupVersion.WithResource("nodes"), shared.Options{})
 		nodes.AddEventHandler(q.EnqueueSelf())
 		return Controller{Primary: nodes, Reconcile: func(ctx context.Context, _ cache.ObjectName) (controller.Result, error) {
 			stop()

@@ -14,7 +14,6 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -66,7 +65,7 @@ func TestWhichObjectsArePaused(t *testing.T) {
 				var calls atomic.Int32
 				// This controller has no event handler, so only the Manager can enqueue the object.
 				setup := func(scope *shared.Scope, _ *controller.Queue) (Controller, error) {
-					return Controller{Primary: shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{}), Pausable: true, Reconcile: counting(&calls)}, nil
+					return Controller{Primary: shared.Namespaced[*v1alpha1.WebApp](scope, webApps, shared.Options{}), Pausable: true, Reconcile: counting(&calls)}, nil
 				}
 				r.mustAdd("webapp", controller.Options{}, setup)
 				r.start()
@@ -145,7 +144,7 @@ func TestAnnotationHasNoEffectUnlessTheControllerOptsIn(t *testing.T) {
 		var calls atomic.Int32
 		r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope,
 			queue *controller.Queue) (Controller, error) {
-			apps := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, informer.Options{})
+			apps := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, shared.Options{})
 			apps.AddEventHandler(queue.EnqueueSelf())
 			return Controller{Primary: apps, Reconcile: counting(&calls)}, nil
 		})

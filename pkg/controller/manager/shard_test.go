@@ -19,7 +19,7 @@ func TestShardDecidesTheSelectorAndTheLease(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			r := newReplica(t, newAPIServer(), "--shard="+test.shard)
-			o, requested := r.options, informer.Options{LabelSelector: test.selector, Sharded: true}
+			o, requested := r.options, shared.Options{LabelSelector: test.selector, Sharded: true}
 			scope := r.clusters.ownFactory.NewScope(t.Context())
 			options := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, requested).Informers()[0].ListOptions()
 			if options.LabelSelector != test.wantSelector {

@@ -152,7 +152,7 @@ func (p *pipeline) run(t *testing.T, args ...string) {
 }
 
 func (p *pipeline) setUp(s *shared.Scope, q *controller.Queue) (Controller, error) {
-	apps := shared.Namespaced[*hookedApp](s, webApps, informer.Options{
+	apps := shared.Namespaced[*hookedApp](s, webApps, shared.Options{
 		Transform: func(o informer.Object) { p.passes("transform", o.GetNamespace()) },
 		Indexers: cache.Indexers{"hooked": func(any) ([]string, error) {
 			p.passes("index", "")
@@ -163,7 +163,7 @@ func (p *pipeline) setUp(s *shared.Scope, q *controller.Queue) (Controller, erro
 		FilterFunc: func(o any) bool { return p.passes("handler", o.(metav1.Object).GetNamespace()) },
 		Handler:    q.EnqueueSelf(),
 	})
-	configMaps := shared.Namespaced[*corev1.ConfigMap](s, corev1.SchemeGroupVersion.WithResource("configmaps"), informer.Options{})
+	configMaps := shared.Namespaced[*corev1.ConfigMap](s, corev1.SchemeGroupVersion.WithResource("configmaps"), shared.Options{})
 	configMaps.AddEventHandler(q.Enqueue(func(o metav1.Object) []cache.ObjectName {
 		if !p.passes("mapping", o.GetNamespace()) {
 			return nil

@@ -83,11 +83,11 @@ func (h *healthyRun) startReplica() *replica {
 	}
 	r := newReplica(h.t, h, args...)
 	r.mustAdd("webapp", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Controller, error) {
-		apps := shared.Namespaced[*v1alpha1.WebApp](s, webApps, informer.Options{Sharded: true})
-		shared.Namespaced[*corev1.ConfigMap](s, corev1.SchemeGroupVersion.WithResource("configmaps"), informer.Options{})
+		apps := shared.Namespaced[*v1alpha1.WebApp](s, webApps, shared.Options{Sharded: true})
+		shared.Namespaced[*corev1.ConfigMap](s, corev1.SchemeGroupVersion.WithResource("configmaps"), shared.Options{})
 		if h.HasMissingCRD {
 			shared.Namespaced[*unstructured.Unstructured](s, webApps.GroupVersion().WithResource("widgets"),
-				informer.Options{Optional: true})
+				shared.Options{Optional: true})
 		}
 		if h.HasOneKey {
 			apps.AddEventHandler(q.Enqueue(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Name: "config"}} }))

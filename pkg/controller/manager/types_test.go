@@ -64,7 +64,7 @@ func observe[T informer.Type](t *testing.T) {
 		server := newAPIServer()
 		r := newReplica(t, server, "--leader-elect=false")
 		r.mustAdd("webapp", controller.Options{}, func(s *shared.Scope, q *controller.Queue) (Controller, error) {
-			apps := shared.Namespaced[T](s, webApps, informer.Options{})
+			apps := shared.Namespaced[T](s, webApps, shared.Options{})
 			apps.AddEventHandler(q.EnqueueSelf())
 			return Controller{Primary: apps, Pausable: true, Reconcile: succeed}, nil
 		})

@@ -51,7 +51,7 @@ func ExampleNewInformerFunc() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 
-	newInformer := adapter.NewInformerFunc(config, informer.Options{})
+	newInformer := adapter.NewInformerFunc(config, adapter.CacheOptions{})
 
 	client := kubernetes.NewForConfigOrDie(config).AppsV1().RESTClient()
 	lw := cache.NewListWatchFromClient(client, "deployments", "prod", fields.Everything())

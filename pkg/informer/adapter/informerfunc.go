@@ -12,6 +12,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/sharding"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -20,28 +21,45 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
 )
 
+// CacheOptions configures the informers of a controller-runtime cache. Each field has the same
+// meaning as in [informer.Options], and applies to all kinds. The namespaces, label and field
+// selectors, indexes and resync period come from controller-runtime's own options.
+type CacheOptions struct {
+	Cluster                  string
+	ShardSelector            sharding.Selector
+	Optional                 bool
+	Transform                func(informer.Object)
+	NotifyUndecodable        bool
+	Monitor                  *informer.Monitor
+	IdleTimeout              time.Duration
+	ConsistencyCheckInterval time.Duration
+}
+
 // NewInformerFunc returns a function to set as cache.Options.NewInformer in controller-runtime, so
-// that its cache uses an [informer.Informer] for every kind. The options in o apply to all kinds.
-// However, the namespace, label and field selectors, indexes and resync period always come from
-// controller-runtime. NewInformerFunc panics if o sets any of these, or sets Sharded.
+// that its cache uses an [informer.Informer] for every kind.
 //
 // The informers connect to the API server using config. They do not use cache.Options.HTTPClient
 // (see docs/migrate.md). If the cache belongs to a different cluster than config, the function logs
 // an error and falls back to client-go's informer.
-func NewInformerFunc(config *rest.Config, o informer.Options) func(cache.ListerWatcher, runtime.Object, time.Duration,
+func NewInformerFunc(config *rest.Config, o CacheOptions) func(cache.ListerWatcher, runtime.Object, time.Duration,
 	cache.Indexers) cache.SharedIndexInformer {
-	if o.Namespace+o.LabelSelector+o.FieldSelector != "" || o.Indexers != nil || o.ResyncPeriod != 0 || o.Sharded {
-		panic("NewInformerFunc: Namespace, LabelSelector, FieldSelector, Sharded, Indexers and ResyncPeriod have no effect here: " +
-			"configure controller-runtime's cache instead")
-	}
 	// Share one Monitor, because the default idle timeout depends on how many of its informers are
 	// running.
 	o.Monitor = cmp.Or(o.Monitor, &informer.Monitor{})
 	return func(lw cache.ListerWatcher, example runtime.Object, resync time.Duration,
 		indexers cache.Indexers) cache.SharedIndexInformer {
-		o := o // copy o, because this function can be called concurrently
-		o.ResyncPeriod, o.Indexers = resync, indexers
-		i, err := newInformerFor(lw, config, example, o)
+		i, err := newInformerFor(lw, config, example, informer.Options{
+			Cluster:                  o.Cluster,
+			ShardSelector:            o.ShardSelector,
+			Optional:                 o.Optional,
+			Transform:                o.Transform,
+			Indexers:                 indexers,
+			NotifyUndecodable:        o.NotifyUndecodable,
+			Monitor:                  o.Monitor,
+			ResyncPeriod:             resync,
+			IdleTimeout:              o.IdleTimeout,
+			ConsistencyCheckInterval: o.ConsistencyCheckInterval,
+		})
 		if err != nil {
 			klog.Background().Error(err, "Falling back to client-go's informer", "type", fmt.Sprintf("%T", example))
 			return cache.NewSharedIndexInformer(lw, example, resync, indexers)

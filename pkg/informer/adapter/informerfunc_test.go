@@ -91,7 +91,7 @@ func TestClusterBelowAPathIsAnotherCluster(t *testing.T) {
 	} {
 		client := coreclient.NewForConfigOrDie(&rest.Config{Host: c.cached}).RESTClient()
 		lw := cache.NewListWatchFromClient(client, "pods", "", fields.Everything())
-		i := NewInformerFunc(&rest.Config{Host: c.configured}, informer.Options{})(lw, &corev1.Pod{}, 0, nil)
+		i := NewInformerFunc(&rest.Config{Host: c.configured}, CacheOptions{})(lw, &corev1.Pod{}, 0, nil)
 		if _, isOurs := i.(*informer.Informer); isOurs != (c.configured == c.cached) {
 			t.Errorf("%+v: got a %T, want our informer only for the same cluster", c, i)
 		}

@@ -3,8 +3,6 @@ package shared
 import (
 	"fmt"
 	"testing"
-
-	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 // BenchmarkWrite measures a write that affects one informer, in a Factory with many informers for
@@ -14,13 +12,13 @@ func BenchmarkWrite(b *testing.B) {
 		b.Run(fmt.Sprint("informers=", informers), func(b *testing.B) {
 			f := NewFactory(newFakeServer("").config(), FactoryOptions{})
 			scope := f.NewScope(b.Context())
-			Namespaced[*Widget](scope, widgetResource, informer.Options{Namespace: "n"})
+			Namespaced[*Widget](scope, widgetResource, Options{Namespace: "n"})
 			for n := 1; n < informers; n++ {
 				resource := widgetResource
 				if n%2 == 0 {
 					resource.Resource = fmt.Sprint("kind", n)
 				}
-				Namespaced[*Widget](scope, resource, informer.Options{Namespace: fmt.Sprint("team-", n)})
+				Namespaced[*Widget](scope, resource, Options{Namespace: fmt.Sprint("team-", n)})
 			}
 			b.ReportAllocs()
 			for b.Loop() {

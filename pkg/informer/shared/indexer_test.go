@@ -22,7 +22,7 @@ import (
 // unit test.
 func unstartedConfigMaps(t *testing.T) *Informer[*corev1.ConfigMap] {
 	scope := NewFactory(&rest.Config{}, FactoryOptions{Namespaces: []string{"b", "a"}}).NewScope(t.Context())
-	return Namespaced[*corev1.ConfigMap](scope, corev1.SchemeGroupVersion.WithResource("configmaps"), informer.Options{})
+	return Namespaced[*corev1.ConfigMap](scope, corev1.SchemeGroupVersion.WithResource("configmaps"), Options{})
 }
 
 func configMap(namespace, name, version string) *corev1.ConfigMap {

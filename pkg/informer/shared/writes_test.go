@@ -34,7 +34,7 @@ func TestDryRunDeletesNothing(t *testing.T) {
 			t.Cleanup(server.Close)
 			f := shared.NewFactory(&rest.Config{Host: server.URL}, shared.FactoryOptions{})
 			resource := corev1.SchemeGroupVersion.WithResource("nodes")
-			nodes := shared.ClusterWide[*corev1.Node](f.NewScope(t.Context()), resource, informer.Options{})
+			nodes := shared.ClusterWide[*corev1.Node](f.NewScope(t.Context()), resource, shared.Options{})
 			f.Start(t.Context())
 			informer.WaitForCacheSync(t.Context(), f.Informers()...)
 			client := dynamic.NewForConfigOrDie(f.ClientConfig()).Resource(nodes.Resource())

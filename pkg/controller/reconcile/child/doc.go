@@ -123,5 +123,5 @@
 //   - If another writer deletes a child, Apply considers the child up to date until the watch
 //     delivers the deletion.
 //   - Only Apply moves a child to its owner's new shard. If you rely on List or Prune for children
-//     that you do not apply on every reconcile, do not set informer.Options.Sharded for their kind.
+//     that you do not apply on every reconcile, do not set shared.Options.Sharded for their kind.
 package child

@@ -14,7 +14,6 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -24,7 +23,7 @@ func Example() {
 
 	// In the controller's constructor:
 	scope := factory.NewScope(context.Background())
-	services := shared.Namespaced[*corev1.Service](scope, corev1.SchemeGroupVersion.WithResource("services"), informer.Options{})
+	services := shared.Namespaced[*corev1.Service](scope, corev1.SchemeGroupVersion.WithResource("services"), shared.Options{})
 	queue := controller.NewQueue("addresses", controller.Options{})
 	defer queue.ShutDown()
 	owners := child.NewOwner(services, "Service", queue, &record.FakeRecorder{}, "addresses")

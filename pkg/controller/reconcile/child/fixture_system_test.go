@@ -22,7 +22,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
@@ -62,7 +61,7 @@ func newFixture(t *testing.T, resource schema.GroupVersionResource) *fixture {
 		kube:     kubernetes.NewForConfigOrDie(control.Config()),
 		other:    dynamic.NewForConfigOrDie(control.Config()).Resource(resource).Namespace(namespace),
 		cached: shared.Namespaced[object](shared.NewFactory(&rest.Config{}, shared.FactoryOptions{}).NewScope(t.Context()),
-			resource, informer.Options{}),
+			resource, shared.Options{}),
 	}
 	owner := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "owner"}}
 	owner, err := f.kube.CoreV1().ServiceAccounts(namespace).Create(t.Context(), owner, metav1.CreateOptions{})

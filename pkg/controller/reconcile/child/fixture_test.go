@@ -183,7 +183,7 @@ func noOwners() *shared.Informer[object] { return newInformer() }
 // newInformer returns an informer for objects of any kind. Its resource only shows in error messages.
 func newInformer() *shared.Informer[object] {
 	scope := shared.NewFactory(&rest.Config{}, shared.FactoryOptions{}).NewScope(context.Background())
-	return shared.Namespaced[object](scope, configMaps, informer.Options{})
+	return shared.Namespaced[object](scope, configMaps, shared.Options{})
 }
 
 // The frequent requests, as scriptedServer records them. Each write shows its preconditions.

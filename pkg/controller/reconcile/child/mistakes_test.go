@@ -24,7 +24,7 @@ func TestMistakesInTheSetupAreReportedAtFirstUse(t *testing.T) {
 	} {
 		_, owner := setUpOwner[object](t, test.kind)
 		kube := fake.NewClientset()
-		set := child.NewSet(owner, secrets, kube.CoreV1().Secrets, child.Options{Informer: informer.Options{LabelSelector: test.selector}})
+		set := child.NewSet(owner, secrets, kube.CoreV1().Secrets, child.Options{Informer: shared.Options{LabelSelector: test.selector}})
 		widget := &unstructured.Unstructured{Object: parseYAML(`{kind: Widget, metadata: {namespace: prod, name: a, uid: a}}`)}
 
 		_, applyErr := set.Apply(t.Context(), widget, corev1ac.Secret("x", "prod"))
@@ -73,5 +73,5 @@ func setUpOwner[O informer.Type](t *testing.T, kind string) (*shared.Scope, chil
 	queue := controller.NewQueue("test", controller.Options{})
 	t.Cleanup(queue.ShutDown)
 	scope := shared.NewFactory(&rest.Config{}, shared.FactoryOptions{}).NewScope(t.Context())
-	return scope, child.NewOwner(shared.Namespaced[O](scope, widgets, informer.Options{}), kind, queue, nil, fieldManager)
+	return scope, child.NewOwner(shared.Namespaced[O](scope, widgets, shared.Options{}), kind, queue, nil, fieldManager)
 }

@@ -20,7 +20,6 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
@@ -33,8 +32,8 @@ func newSecretSet(f *fixture, wrap transport.WrapperFunc) *child.Set[*corev1.Sec
 	factory := shared.NewFactory(config, shared.FactoryOptions{Namespaces: []string{f.owner.Namespace}})
 	scope := factory.NewScope(f.t.Context())
 	serviceAccounts := corev1.SchemeGroupVersion.WithResource("serviceaccounts")
-	owners := shared.Namespaced[*corev1.ServiceAccount](scope, serviceAccounts, informer.Options{})
-	cached := shared.Namespaced[*corev1.Secret](scope, secrets, informer.Options{})
+	owners := shared.Namespaced[*corev1.ServiceAccount](scope, serviceAccounts, shared.Options{})
+	cached := shared.Namespaced[*corev1.Secret](scope, secrets, shared.Options{})
 	set := child.NewSetOn(ownerKind, owners, cached, kubernetes.NewForConfigOrDie(factory.ClientConfig()).CoreV1().Secrets, fieldManager)
 	startInformers(f.t, factory)
 	return set
@@ -195,7 +194,7 @@ func TestObjectThatWasNeverAChildIsNotAdopted(t *testing.T) {
 			namespace, config := f.owner.Namespace, plane.ForTest(t).Config()
 			config.UserAgent = fieldManager + "/v1"
 			operator, user := kubernetes.NewForConfigOrDie(config).CoreV1(), f.kube.CoreV1()
-			cached := shared.Namespaced[*corev1.Secret](f.cached.Scope(), secrets, informer.Options{})
+			cached := shared.Namespaced[*corev1.Secret](f.cached.Scope(), secrets, shared.Options{})
 			set := child.NewSetOn(ownerKind, noOwners(), cached, operator.Secrets, fieldManager)
 
 			// A user creates a Secret, and the operator only labels it.

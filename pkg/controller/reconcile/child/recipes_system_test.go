@@ -22,7 +22,6 @@ import (
 	"k8s.io/client-go/util/csaupgrade"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -96,7 +95,7 @@ func TestRecipeTransfersCreatedFieldsToApply(t *testing.T) {
 func TestRecipeGeneratesASecretOnce(t *testing.T) {
 	t.Parallel()
 	f, ctx := newFixture(t, secrets), t.Context()
-	cached := shared.Namespaced[*corev1.Secret](f.cached.Scope(), secrets, informer.Options{})
+	cached := shared.Namespaced[*corev1.Secret](f.cached.Scope(), secrets, shared.Options{})
 	set := child.NewSetOn(ownerKind, noOwners(), cached, f.kube.CoreV1().Secrets, fieldManager)
 	live := func() *corev1.Secret {
 		secret, err := f.kube.CoreV1().Secrets(f.owner.Namespace).Get(ctx, "owner-password", metav1.GetOptions{})
@@ -140,7 +139,7 @@ func TestRecipeGeneratesASecretOnce(t *testing.T) {
 func TestRecipeReplacesAJob(t *testing.T) {
 	t.Parallel()
 	f, ctx := newFixture(t, batchv1.SchemeGroupVersion.WithResource("jobs")), t.Context()
-	cached := shared.Namespaced[*batchv1.Job](f.cached.Scope(), f.resource, informer.Options{})
+	cached := shared.Namespaced[*batchv1.Job](f.cached.Scope(), f.resource, shared.Options{})
 	set := child.NewSetOn(ownerKind, noOwners(), cached, f.kube.BatchV1().Jobs, fieldManager)
 	for _, image := range []string{"one", "one", "two"} {
 		if err := ensureMigration(ctx, set, f.owner, image); err != nil {

@@ -79,7 +79,7 @@ func TestCreatedJobIsListedAtOnceAndPrunedWithItsPod(t *testing.T) {
 	factory := shared.NewFactory(config, shared.FactoryOptions{Namespaces: []string{f.owner.Namespace}})
 	kube := kubernetes.NewForConfigOrDie(factory.ClientConfig())
 	scope := factory.NewScope(t.Context())
-	cached := shared.Namespaced[*batchv1.Job](scope, batchv1.SchemeGroupVersion.WithResource("jobs"), informer.Options{})
+	cached := shared.Namespaced[*batchv1.Job](scope, batchv1.SchemeGroupVersion.WithResource("jobs"), shared.Options{})
 	jobs := child.NewSetOn(ownerKind, noOwners(), cached, kube.BatchV1().Jobs, fieldManager)
 	startInformers(t, factory)
 
@@ -171,11 +171,11 @@ func TestChildOfAnotherNameOrScopeIsRecreated(t *testing.T) {
 
 	factory := shared.NewFactory(control.Config(), shared.FactoryOptions{})
 	owners := shared.ClusterWide[*corev1.Namespace](factory.NewScope(t.Context()), corev1.SchemeGroupVersion.WithResource("namespaces"),
-		informer.Options{LabelSelector: corev1.LabelMetadataName + "=" + namespace})
+		shared.Options{LabelSelector: corev1.LabelMetadataName + "=" + namespace})
 	scope := factory.NewScope(t.Context())
 	cachedRoles := shared.ClusterWide[*rbacv1.ClusterRole](scope, rbacv1.SchemeGroupVersion.WithResource("clusterroles"),
-		informer.Options{})
-	cachedSecrets := shared.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secrets, informer.Options{})
+		shared.Options{})
+	cachedSecrets := shared.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secrets, shared.Options{})
 
 	queue := controller.NewQueue("", controller.Options{})
 	t.Cleanup(queue.ShutDown)

@@ -1,0 +1,58 @@
+package shared
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/sharding"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// Options configures the informers for one resource. With the zero value, they cache all objects in
+// the Factory's namespaces. [informer.Options] describes the fields that have no comment here.
+type Options struct {
+	// Namespace replaces FactoryOptions.Namespaces with a single namespace.
+	Namespace                    string
+	LabelSelector, FieldSelector string
+	// Sharded adds FactoryOptions.ShardLabelSelector to the label selector, so that the informer
+	// caches only the objects of this process's shard. Set it for the primary informer (the informer
+	// for the kind that a controller reconciles). Also set it for the informers of the children,
+	// because children inherit the shard label from their owner.
+	Sharded       bool
+	ShardSelector sharding.Selector
+	Optional      bool
+
+	// Transform and Indexers limit which calls share their informers. See [Namespaced].
+	Transform func(informer.Object)
+	Indexers  cache.Indexers
+
+	ResyncPeriod time.Duration
+	// IdleTimeout defaults to FactoryOptions.IdleTimeout.
+	IdleTimeout              time.Duration
+	ConsistencyCheckInterval time.Duration
+}
+
+// inFactory returns the options for the underlying informers.
+func (o Options) inFactory(factory FactoryOptions) informer.Options {
+	if o.Sharded {
+		o.LabelSelector = strings.Trim(o.LabelSelector+","+factory.ShardLabelSelector, ",")
+	}
+	return informer.Options{
+		Cluster:                  factory.Cluster,
+		Namespace:                o.Namespace,
+		LabelSelector:            o.LabelSelector,
+		FieldSelector:            o.FieldSelector,
+		ShardSelector:            o.ShardSelector,
+		Optional:                 o.Optional,
+		Transform:                o.Transform,
+		Indexers:                 o.Indexers,
+		NotifyUndecodable:        true,
+		Monitor:                  factory.Monitor,
+		ResyncPeriod:             o.ResyncPeriod,
+		IdleTimeout:              cmp.Or(o.IdleTimeout, factory.IdleTimeout),
+		ConsistencyCheckInterval: o.ConsistencyCheckInterval,
+	}
+}
