@@ -29,8 +29,8 @@ func TestTriggerIsBoundedAndPrintableAndHasNoValue(t *testing.T) {
 
 	got := new(newEvent(before, after)).describe()
 
-	if len(got.Fields) != 20 || got.Fields[0] != ".data.?[2J?" || got.Fields[1] != ".data.password" {
-		t.Errorf("got the fields %q, want 20 that begin with .data.?[2J? and .data.password", got.Fields)
+	if len(got.Fields) != 20 || got.Fields[0] != `.data.\x1b[2J\n` || got.Fields[1] != ".data.password" {
+		t.Errorf("got the fields %q, want 20 that begin with the escaped key and .data.password", got.Fields)
 	}
 	for _, text := range append(got.Fields, got.Manager) {
 		if len(text) > 200 || strings.ContainsAny(text, "\x1b\n\u202e") || strings.Contains(text, "value") {

@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -92,8 +93,7 @@ func (s *clusterSet) unregister(c *cluster) {
 	if c.shutdownErr = shutDown(c.factory); c.shutdownErr != nil {
 		s.state.logger.Error(c.shutdownErr, "Informers did not stop in time, removing the cluster anyway", "cluster", c.name)
 	}
-	c.isRemoved.Store(true)
-	c.dialer.CloseAll()
+	c.dialer.Close(fmt.Errorf("cluster %s was removed", c.name))
 	s.registry.remove(c.registration)
 }
 

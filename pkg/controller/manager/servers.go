@@ -83,7 +83,7 @@ func (c *checkList) list() []canary.Check {
 	return slices.Clone(c.all)
 }
 
-// probes holds the checks of /healthz and /readyz. The built-in checks are added in checks.go.
+// probes holds the checks of /healthz and /readyz. The built-in checks are added in manager.go.
 type probes struct {
 	liveness, readiness checkList
 	// controllerChecks returns additional readiness checks for the controllers that currently

@@ -2,6 +2,7 @@
 package roundtrip
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net/http"
@@ -28,4 +29,16 @@ type cancelingBody struct {
 func (b cancelingBody) Close() error {
 	defer b.cancel()
 	return b.ReadCloser.Close()
+}
+
+// ReadBody reads the whole body of response, and returns the response and the body. It replaces
+// response.Body with an in-memory copy, so that the body can be read again.
+func ReadBody(response *http.Response) (*http.Response, []byte, error) {
+	body, err := io.ReadAll(response.Body)
+	response.Body.Close()
+	if err != nil {
+		return nil, nil, err
+	}
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return response, body, nil
 }

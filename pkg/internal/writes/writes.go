@@ -1,6 +1,7 @@
 // Package writes inspects the HTTP requests that a client sends to the API server. [Parse]
 // determines which object a request writes, and [IsOutcomeUnknown] reports whether a failed write
-// may have been applied anyway. Informers use both to implement read-your-writes.
+// may have been applied anyway. Informers use both to implement read-your-writes, and the queue uses
+// the other functions to recognize the events that its reconciles cause.
 //
 // The package does not depend on the Go types of the objects or on caches.
 package writes
@@ -17,10 +18,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 
-	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
 	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
 )
 
@@ -42,7 +43,7 @@ type Request struct {
 // Parse returns a description of the write that r performs. It returns false if r is a read, a dry
 // run, or a write to a subresource other than status and eviction.
 func Parse(r *http.Request) (Request, bool) {
-	if r.Method == http.MethodGet || mayBeDryRun(r) {
+	if r.Method == http.MethodGet || MayBeDryRun(r) {
 		return Request{}, false
 	}
 	path, ok := apipath.ParseSuffix(r.URL.Path, isObjectPath)
@@ -76,8 +77,7 @@ func (w Request) ObjectKey() cache.ObjectName {
 	if w.Key.Name != "" || w.http.Method != http.MethodPost {
 		return w.Key
 	}
-	var created metav1.PartialObjectMetadata
-	decodeBody(w.http, &created)
+	created := Metadata(w.http.Header, RequestBody(w.http))
 	return cache.NewObjectName(w.Key.Namespace, created.Name)
 }
 
@@ -99,10 +99,10 @@ func isEviction(r *http.Request) bool {
 	return ok
 }
 
-// mayBeDryRun reports whether r is a dry run. It checks the query parameters. For a delete or an
+// MayBeDryRun reports whether r is a dry run. It checks the query parameters. For a delete or an
 // eviction, it also checks the DeleteOptions in the request body. It returns true if it cannot read
 // that body, because a deletion must never be assumed on a guess.
-func mayBeDryRun(r *http.Request) bool {
+func MayBeDryRun(r *http.Request) bool {
 	options, isReadable := metav1.DeleteOptions{}, true
 	if r.Method == http.MethodDelete {
 		isReadable = decodeBody(r, &options)
@@ -114,32 +114,44 @@ func mayBeDryRun(r *http.Request) bool {
 	return !isReadable || r.URL.Query().Has("dryRun") || len(options.DryRun) > 0
 }
 
-// decodeBody decodes the body of r, if there is one, into the given object. It returns false if the
-// body cannot be decoded, for example because it is CBOR.
-func decodeBody(r *http.Request, into runtime.Object) bool {
-	if r.Body == nil || r.Body == http.NoBody {
-		return true
-	}
-	encoding := wire.EncodingOf(r.Header.Get("Content-Type"))
-	if encoding == nil || r.GetBody == nil {
-		return false
-	}
-	// Reading cannot fail, because client-go keeps the body in memory.
-	body, _ := r.GetBody()
-	data, _ := io.ReadAll(body)
-	return wire.Raw{Encoding: encoding, Data: data}.Unmarshal(into) == nil
+// decodeBody decodes the body of r, if there is one. It returns false if the body cannot be decoded.
+func decodeBody(r *http.Request, into message) bool {
+	return r.Body == nil || r.Body == http.NoBody || decode(r.Header, RequestBody(r), into)
 }
 
-// ReadBody reads the whole body of response, and returns the response and the body. It replaces
-// response.Body with an in-memory copy, so that the body can be read again.
-func ReadBody(response *http.Response) (*http.Response, []byte, error) {
-	body, err := io.ReadAll(response.Body)
-	response.Body.Close()
-	if err != nil {
-		return nil, nil, err
+// RequestBody returns a copy of the request's body, or nil if the body cannot be read again.
+func RequestBody(r *http.Request) []byte {
+	if r.GetBody == nil {
+		return nil
 	}
-	response.Body = io.NopCloser(bytes.NewReader(body))
-	return response, body, nil
+	reader, err := r.GetBody()
+	if err != nil {
+		return nil
+	}
+	defer reader.Close()
+	body, _ := io.ReadAll(reader) // the caller will fail to decode an incomplete body
+	return body
+}
+
+// Metadata returns the metadata of the object in the body of a request or a response. The result is
+// empty if the body cannot be decoded.
+func Metadata(header http.Header, body []byte) metav1.ObjectMeta {
+	var o metav1.PartialObjectMetadata
+	decode(header, body, &o)
+	return o.ObjectMeta
+}
+
+// message is a type that can be decoded from both JSON and protobuf.
+type message interface{ Unmarshal([]byte) error }
+
+// decode decodes a body of JSON or protobuf. It returns false for anything else, such as CBOR.
+func decode(header http.Header, body []byte, into message) bool {
+	if !strings.HasPrefix(header.Get("Content-Type"), runtime.ContentTypeProtobuf) {
+		return utiljson.Unmarshal(body, into) == nil
+	}
+	var envelope runtime.Unknown
+	body, hasPrefix := bytes.CutPrefix(body, []byte("k8s\x00"))
+	return hasPrefix && envelope.Unmarshal(body) == nil && into.Unmarshal(envelope.Raw) == nil
 }
 
 // IsOutcomeUnknown reports whether a write failed but may have been applied anyway. response and

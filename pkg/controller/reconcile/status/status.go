@@ -49,7 +49,6 @@ import (
 	"fmt"
 	"net"
 	"regexp"
-	"strconv"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -58,6 +57,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
+	"github.com/steadwatch/steadwatch/pkg/internal/untrusted"
 )
 
 // The types of the conditions that [Set] writes. The package comment says when each of them is True.
@@ -247,16 +247,7 @@ func Conditions(o metav1.Object) []metav1.Condition { return statusfield.Conditi
 // its cause. Sanitize is idempotent.
 func Sanitize(text string) string {
 	const head, cut, tail = 700, " [truncated] ", 311 // 1024 bytes in total
-	var escaped strings.Builder
-	escaped.Grow(len(text))
-	for _, r := range text {
-		if strconv.IsPrint(r) {
-			escaped.WriteRune(r)
-		} else {
-			escaped.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	text = escaped.String()
+	text = untrusted.Escape(text)
 	if len(text) <= head+len(cut)+tail {
 		return text
 	}

@@ -2,19 +2,17 @@ package apiserver
 
 import (
 	"cmp"
-	"context"
 	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/util/connrotation"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/dialer"
 )
 
 // MaxClients is the maximum number of Clients that can share a Connection. Each Client can have a
@@ -33,8 +31,7 @@ type Connection struct {
 
 	rest        *rest.RESTClient
 	users       atomic.Int32 // the number of Acquire calls that are not released yet
-	isClosed    atomic.Bool
-	dialer      *connrotation.Dialer // tracks the open TCP connections
+	dialer      *dialer.Dialer
 	openWatches atomic.Int32
 	// silentConn is the TCP connection that was most recently closed because of a silent watch.
 	silentConn atomic.Pointer[net.Conn]
@@ -59,17 +56,7 @@ func Connect(config *rest.Config, version schema.GroupVersion) (*Connection, err
 	// Disable the timeout, because watches run for a long time. Disable rate limiting, so that
 	// lists and watches do not wait behind writes.
 	config.Timeout, config.RateLimiter, config.QPS = 0, nil, -1
-	if config.Proxy == nil {
-		// client-go shares connections between equal configs, unless they set Proxy. Set it to get
-		// connections that can be closed without affecting other clients.
-		config.Proxy = http.ProxyFromEnvironment
-	}
-	if config.Dial == nil {
-		// These are client-go's default settings.
-		config.Dial = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext
-	}
-	c := &Connection{Host: config.Host, dialer: connrotation.NewDialer(config.Dial), probeLock: make(chan struct{}, 1)}
-	config.Dial = c.dial
+	c := &Connection{Host: config.Host, dialer: dialer.Install(config), probeLock: make(chan struct{}, 1)}
 	client, err := rest.RESTClientFor(config)
 	if err != nil {
 		return nil, err
@@ -77,18 +64,6 @@ func Connect(config *rest.Config, version schema.GroupVersion) (*Connection, err
 	c.rest = client
 	c.recordProgress() // schedules the first probe
 	return c, nil
-}
-
-// dial opens a TCP connection. If the last Release happened in the meantime, dial closes the new
-// connection and returns net.ErrClosed. This can happen because Go continues to dial after a
-// request is canceled.
-func (c *Connection) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := c.dialer.DialContext(ctx, network, address)
-	if err == nil && c.isClosed.Load() {
-		conn.Close()
-		return nil, net.ErrClosed
-	}
-	return conn, err
 }
 
 // Acquire keeps the connection open until the caller calls Release.
@@ -99,8 +74,7 @@ func (c *Connection) Acquire() { c.users.Add(1) }
 // belong to a custom Transport in the rest.Config.
 func (c *Connection) Release() {
 	if c.users.Add(-1) == 0 {
-		c.isClosed.Store(true)
-		c.dialer.CloseAll()
+		c.dialer.Close(net.ErrClosed)
 	}
 }
 
