@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/internal/fairqueue"
 )
@@ -25,9 +26,17 @@ type scheduler struct {
 
 // item holds the scheduler's state for one key.
 type item struct {
-	Entry
 	position fairqueue.Item
 
+	// These fields are described at Entry. last is nil before the key's first outcome.
+	state       State
+	since, due  time.Time
+	priority    Priority
+	last        *Outcome
+	isAbandoned bool
+
+	// triggers says why the key needs its next reconcile.
+	triggers triggerList
 	// isDirty is true from the moment at which the key is added until its reconcile starts. Adding
 	// the key again during that time could cause a second reconcile for the same triggers.
 	isDirty bool
@@ -38,9 +47,12 @@ type item struct {
 	enqueuedAt time.Time
 	// batchDue is when the wait of the pending batched events ends. It is zero if there are none.
 	batchDue time.Time
-	// scheduled is the retry or requeue that waits for Entry.Due. It moves to elapsed at that time.
+	// scheduled is the retry or requeue that waits until the time in due. It then moves to elapsed.
 	scheduled, elapsed *Trigger
 }
+
+func (i *item) isPending() bool { return i.isDirty || !i.triggers.isEmpty() }
+func (i *item) isFailing() bool { return i.last != nil && i.last.ConsecutiveFailures > 0 }
 
 func newScheduler(shares map[Priority]int) *scheduler {
 	return &scheduler{
@@ -49,23 +61,32 @@ func newScheduler(shares map[Priority]int) *scheduler {
 	}
 }
 
-// update calls f with the item for the given key, while holding the lock. It creates the item if it
-// does not exist.
+// update calls f with the item for the given key and with the current time, while holding s.mu. It
+// creates the item if it does not exist.
 func (s *scheduler) update(key cache.ObjectName, f func(i *item, now time.Time)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i, now := s.items[key], time.Now()
 	if i == nil {
-		i = &item{Entry: Entry{Key: key, State: StateIdle, Since: now}, position: fairqueue.Item{Key: key}}
+		i = &item{state: StateIdle, since: now, position: fairqueue.Item{Key: key}}
 		s.items[key] = i
 	}
 	f(i, now)
 }
 
+// hold records an event as a trigger of the key's next reconcile, without scheduling that reconcile.
+func (s *scheduler) hold(key cache.ObjectName, e *event) {
+	s.update(key, func(i *item, _ time.Time) { i.triggers.add(e) })
+}
+
 // markDirty records that a key needs a reconcile with at least the given priority. It reports
-// whether the caller has to add the key to client-go's workqueue.
-func (s *scheduler) markDirty(key cache.ObjectName, priority Priority) (needsAdd bool) {
+// whether the caller has to add the key to client-go's workqueue. e is nil if hold or startBatch
+// has already recorded the events.
+func (s *scheduler) markDirty(key cache.ObjectName, priority Priority, e *event) (needsAdd bool) {
 	s.update(key, func(i *item, now time.Time) {
+		if e != nil {
+			i.triggers.add(e)
+		}
 		s.raisePriority(i, priority, now)
 		needsAdd, i.isDirty = !i.isDirty, true
 	})
@@ -74,8 +95,9 @@ func (s *scheduler) markDirty(key cache.ObjectName, priority Priority) (needsAdd
 
 // startBatch records that a key needs a reconcile within the given period. It reports whether the
 // caller has to start a timer, which is the case unless the key will be reconciled sooner anyway.
-func (s *scheduler) startBatch(key cache.ObjectName, priority Priority, period time.Duration) (needsTimer bool) {
+func (s *scheduler) startBatch(key cache.ObjectName, priority Priority, e *event, period time.Duration) (needsTimer bool) {
 	s.update(key, func(i *item, now time.Time) {
+		i.triggers.add(e)
 		s.raisePriority(i, priority, now)
 		if due := now.Add(period); !i.isDirty && (i.batchDue.IsZero() || due.Before(i.batchDue)) {
 			i.batchDue, needsTimer = due, true
@@ -97,7 +119,7 @@ func (s *scheduler) raisePriority(i *item, priority Priority, now time.Time) {
 	if priority > PriorityLow {
 		i.changedAt = now
 	}
-	if i.State == StateQueued {
+	if i.state == StateQueued {
 		s.enqueue(i, now)
 	}
 }
@@ -107,14 +129,14 @@ func (s *scheduler) setDelay(key cache.ObjectName, delay time.Duration) {
 	s.update(key, func(i *item, now time.Time) {
 		i.checkDue(now)
 		// Keep the earlier of the two times, like client-go's workqueue.
-		if due := now.Add(delay); i.Due.IsZero() || due.Before(i.Due) {
-			i.Due, i.scheduled = due, requeueTrigger
-			if i.Last.ConsecutiveFailures > 0 {
+		if due := now.Add(delay); i.due.IsZero() || due.Before(i.due) {
+			i.due, i.scheduled = due, requeueTrigger
+			if i.isFailing() {
 				i.scheduled = retryTrigger
 			}
 		}
-		if i.State == StateIdle {
-			i.State, i.Since = StateDelayed, now
+		if i.state == StateIdle {
+			i.state, i.since = StateDelayed, now
 		}
 	})
 }
@@ -122,8 +144,8 @@ func (s *scheduler) setDelay(key cache.ObjectName, delay time.Duration) {
 // checkDue notes that the key's delay has elapsed, if it has. An event that enqueues the key
 // earlier does not end the delay, because client-go's timer still adds the key.
 func (i *item) checkDue(now time.Time) {
-	if !i.Due.IsZero() && !i.Due.After(now) {
-		i.Due, i.elapsed = time.Time{}, i.scheduled
+	if !i.due.IsZero() && !i.due.After(now) {
+		i.due, i.elapsed = time.Time{}, i.scheduled
 	}
 }
 
@@ -141,13 +163,13 @@ func (s *scheduler) enqueue(i *item, now time.Time) {
 	if priority == PriorityLow && now.Sub(i.changedAt) < recentChangeWindow {
 		priority = PriorityNormal
 	}
-	if i.State == StateQueued {
-		if priority <= i.Priority {
+	if i.state == StateQueued {
+		if priority <= i.priority {
 			return
 		}
 		s.order.Remove(&i.position)
 	}
-	i.State, i.Since, i.Priority = StateQueued, now, priority
+	i.state, i.since, i.priority = StateQueued, now, priority
 	i.isDirty, i.enqueuedAt = true, now
 	s.order.Push(&i.position, int(priority), now)
 }
@@ -178,8 +200,8 @@ func (s *scheduler) Pop() cache.ObjectName {
 	defer s.mu.Unlock()
 	now := time.Now()
 	i := s.items[s.order.Pop(now).Key]
-	i.State, i.Since = StateProcessing, now
-	return i.Key
+	i.state, i.since = StateProcessing, now
+	return i.position.Key
 }
 
 // task describes a key that a worker has taken.
@@ -192,29 +214,31 @@ type task struct {
 	isDue      bool // a retry or a requeue is among the triggers
 }
 
-// start records that the reconcile of a popped key covers everything that was requested so far. It
-// returns the task, with the given triggers and with the retry or requeue that is due.
-func (s *scheduler) start(key cache.ObjectName, triggers triggerList) task {
+// start records that the reconcile of a popped key covers everything that was requested so far.
+func (s *scheduler) start(key cache.ObjectName) task {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := s.items[key] // a dirty key always has an item
-	i.checkDue(i.Since)
-	isDue := i.elapsed != nil
+	i.checkDue(i.since)
+	t := task{key: key, priority: i.priority, enqueuedAt: i.enqueuedAt, waited: i.since.Sub(i.enqueuedAt)}
+	t.triggers, t.isDue = i.triggers, i.elapsed != nil
 	// A key has no trigger at all if client-go's timer fired late. The previous reconcile already
 	// reported the retry or requeue, so report it again.
-	if isDue || triggers.isEmpty() {
-		triggers.add(&event{trigger: cmp.Or(i.elapsed, i.scheduled, requeueTrigger)})
+	if t.isDue || t.triggers.isEmpty() {
+		t.triggers.add(&event{trigger: cmp.Or(i.elapsed, i.scheduled, requeueTrigger)})
 	}
-	i.isDirty, i.nextPriority, i.batchDue, i.elapsed = false, PriorityLow, time.Time{}, nil
-	return task{key: key, priority: i.Priority, enqueuedAt: i.enqueuedAt, waited: i.Since.Sub(i.enqueuedAt), triggers: triggers, isDue: isDue}
+	i.triggers, i.elapsed = triggerList{}, nil
+	i.isDirty, i.nextPriority, i.batchDue = false, PriorityLow, time.Time{}
+	return t
 }
 
 // setOutcome stores o as the Entry.Last of its key. It returns o with the failures counted.
 func (s *scheduler) setOutcome(o Outcome) Outcome {
-	s.update(o.Key, func(i *item, _ time.Time) {
-		i.Last = o.after(i.Last)
-		o = i.Last
-	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := s.items[o.Key] // a key that is being processed always has an item
+	o = o.after(ptr.Deref(i.last, Outcome{}))
+	i.last = &o
 	return o
 }
 
@@ -223,9 +247,9 @@ func (s *scheduler) setOutcome(o Outcome) Outcome {
 func (s *scheduler) abandon(key cache.ObjectName) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if i := s.items[key]; i != nil && i.State == StateProcessing {
+	if i := s.items[key]; i != nil && i.state == StateProcessing {
 		s.order.Finish(&i.position, time.Now())
-		i.Abandoned = true
+		i.isAbandoned = true
 	}
 }
 
@@ -235,32 +259,35 @@ func (s *scheduler) done(key cache.ObjectName) {
 	defer s.mu.Unlock()
 	i, now := s.items[key], time.Now()
 	// client-go allows a call to Done without a previous call to Get.
-	if i == nil || i.State != StateProcessing {
+	if i == nil || i.state != StateProcessing {
 		return
 	}
 	s.order.Finish(&i.position, now)
-	i.State, i.Since, i.Abandoned = StateIdle, now, false
-	if !i.Due.IsZero() {
-		i.State = StateDelayed
-	} else if !i.isDirty && i.batchDue.IsZero() && i.Last.ConsecutiveFailures == 0 {
+	i.state, i.since, i.isAbandoned = StateIdle, now, false
+	if !i.due.IsZero() {
+		i.state = StateDelayed
+	} else if !i.isPending() && !i.isFailing() {
 		delete(s.items, key)
 	}
 }
 
-// isActive reports whether a key is being processed, or waits for a worker or for its batch.
+// isActive reports whether a key is being processed, or has a reconcile pending.
 func (s *scheduler) isActive(key cache.ObjectName) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := s.items[key]
-	return i != nil && (i.State == StateProcessing || i.isDirty || !i.batchDue.IsZero())
+	return i != nil && (i.state == StateProcessing || i.isPending())
 }
 
 func (s *scheduler) entries() []Entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	entries := make([]Entry, 0, len(s.items))
-	for _, i := range s.items {
-		e := i.Entry
+	for key, i := range s.items {
+		e := Entry{
+			Key: key, State: i.state, Since: i.since, Due: i.due, Priority: i.priority,
+			Last: ptr.Deref(i.last, Outcome{}), Abandoned: i.isAbandoned,
+		}
 		// A key that waits only for its batched events is reported as Delayed.
 		if !i.batchDue.IsZero() && (e.State == StateIdle || e.State == StateDelayed && i.batchDue.Before(e.Due)) {
 			e.State, e.Due, e.isBatched = StateDelayed, i.batchDue, true
