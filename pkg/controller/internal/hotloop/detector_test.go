@@ -154,6 +154,14 @@ func TestWhatIsSuspected(t *testing.T) {
 	}
 }
 
+// A controller that uses server-side apply sends the same patch in every reconcile. The first patch
+// that the Detector sees often changes nothing, so no event arrives for it.
+func TestFightIsSuspectedAfterAPatchWithoutEffect(t *testing.T) {
+	if got := play("run:same set:same " + rounds("run:same echo set:same")).verdict(); got != "revert" {
+		t.Errorf("got the verdict %q, want a revert", got)
+	}
+}
+
 // The first reconcile that the Detector sees is number 2 in the package comment's example.
 func TestLoopOfThePackageComment(t *testing.T) {
 	until := func(reconcile int) string { return strings.Repeat("run:a echo ", reconcile-1) }

@@ -167,11 +167,13 @@ func (h *history) classifyEventOfWrite(o *writtenObject, w rememberedWrite, e Ev
 	} else if o.lastChange != nil {
 		precedingRevert = o.lastChange.revertedBy
 	}
-	if e.Time.Sub(w.SentAt) >= EchoWindow || w.isResent && precedingRevert == nil {
+	// The first change is recorded even for a repeated patch. The earlier patches might have
+	// changed nothing, and no revert can be recognized without a recorded change.
+	isFirstWrite := o.lastChange == nil && precedingRevert == nil
+	if e.Time.Sub(w.SentAt) >= EchoWindow || w.isResent && precedingRevert == nil && !isFirstWrite {
 		return newWork, nil
 	}
 
-	isFirstWrite := o.lastChange == nil && precedingRevert == nil
 	o.lastChange = &change{sentAt: w.SentAt, isNewSpec: e.IsAdded || e.RaisesGeneration, fields: e.Fields}
 	if isFirstWrite {
 		return newWork, nil
