@@ -50,10 +50,10 @@ func TestOtherTenantsConvergeWhileADependencyHangsForOne(t *testing.T) {
 		return e2e.Equal(len(provisioned.Items), 100)
 	})
 
-	// The workers that are now free go to the stuck tenant as well, and the debug endpoints say so.
+	// The stuck tenant now gets all workers but one, and the debug endpoints say so.
 	poll.Eventually(t, "the explanation of a queued key", func() error {
 		queue := e2e.HTTPGet("http://" + o.DebugAddress + "/debug/queue")
-		if err := e2e.Contains(queue, "4 processing on 4 workers", "namespace  "+stuck.Namespace, "Queued "); err != nil {
+		if err := e2e.Contains(queue, "4 processing on 5 workers", "namespace  "+stuck.Namespace, "Queued "); err != nil {
 			return err
 		}
 		_, queued, _ := strings.Cut(queue, "Queued ")
@@ -61,7 +61,7 @@ func TestOtherTenantsConvergeWhileADependencyHangsForOne(t *testing.T) {
 		// tenant takes this key.
 		next := strings.Fields(queued)[1]
 		return e2e.Contains(e2e.HTTPGet("http://"+o.DebugAddress+"/debug/explain?key="+next),
-			"has waited for a worker", "the workers are held by "+stuck.Namespace+"/")
+			"has waited for a worker", "its limit of 4 workers, held by "+stuck.Namespace+"/")
 	})
 }
 
