@@ -1,7 +1,7 @@
 // Command peer implements the WebApp controller on controller-runtime, so that the benchmarks can
 // compare Steadwatch with it.
 //
-// Like Steadwatch's controller, the peer uses leader election, four workers and no client-side rate
+// Like Steadwatch's controller, the peer uses leader election, five workers and no client-side rate
 // limit. It writes a finalizer, two children and a status with the replica counts and Ready.
 // Its pods get the same default readiness
 // probe and preStop hook. The peer strips managedFields from its cache and ignores its own status
@@ -42,7 +42,7 @@ func main() {
 	o := ctrl.Options{LeaderElection: true, LeaderElectionID: "peer", LeaderElectionNamespace: "default"}
 	o.LeaderElectionReleaseOnCancel = true
 	o.Cache.DefaultTransform = cache.TransformStripManagedFields()
-	o.Controller.MaxConcurrentReconciles = 4
+	o.Controller.MaxConcurrentReconciles = 5
 	flag.StringVar(&o.Metrics.BindAddress, "metrics-bind-address", "0", "address of /metrics")
 	flag.Parse()
 	ctrl.SetLogger(klog.Background())
