@@ -80,8 +80,8 @@ func (o *Options) bindQueueFlags(flags *flag.FlagSet) {
 func (o *Options) bindProcessFlags(flags *flag.FlagSet) {
 	flags.DurationVar(&o.ShutdownTimeout, "shutdown-timeout", o.ShutdownTimeout,
 		"how long the shutdown waits for running reconciles; they are canceled shortly before this timeout expires")
-	flags.StringVar(&o.HealthAddress, "health-probe-bind-address", ":8081", "address for /healthz and /readyz; empty to disable")
-	flags.StringVar(&o.MetricsAddress, "metrics-bind-address", ":8080", "address for /metrics; empty to disable")
+	flags.StringVar(&o.HealthAddress, "health-probe-bind-address", ":8081", "address for /healthz and /readyz; 0 or empty to disable")
+	flags.StringVar(&o.MetricsAddress, "metrics-bind-address", ":8080", "address for /metrics; 0 or empty to disable")
 	flags.StringVar(&o.DebugAddress, "debug-bind-address", "127.0.0.1:8082",
-		"address for the debug web page and /debug/, which have no authentication; empty to disable")
+		"address for the debug web page and /debug/, which have no authentication; 0 or empty to disable")
 }

@@ -39,7 +39,7 @@ func (s *serverSet) start() (stop func()) {
 		{Addr: s.options.HealthAddress, Handler: s.probes.handler()},
 		{Addr: s.options.MetricsAddress, Handler: metrics},
 		{Addr: s.options.DebugAddress, Handler: s.debug},
-	}, func(server *http.Server) bool { return server.Addr == "" })
+	}, func(server *http.Server) bool { return server.Addr == "" || server.Addr == "0" })
 
 	var serving sync.WaitGroup
 	for _, server := range servers {
