@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
@@ -141,11 +143,38 @@ func (p *Process) waitFor(what string, check func() error) {
 		default:
 		}
 		err := check()
-		if err != nil && strings.Contains(err.Error(), `User "system:serviceaccount:`) && time.Since(start) > authorizerDelay {
-			p.t.Fatalf("the program lacks a permission: add it to the program's role or RBAC markers: %v", err)
+		if err != nil && time.Since(start) > authorizerDelay {
+			p.failIfHopeless(err)
 		}
 		return err
 	})
+}
+
+// unsyncedCache matches the message of /readyz for an informer that has not synced.
+var unsyncedCache = regexp.MustCompile(`the cache of (\S+) has not synced`)
+
+// failIfHopeless fails the test if err shows a mistake that waiting cannot fix. The API server
+// checks permissions first, so it reports a misspelled resource as forbidden too.
+func (p *Process) failIfHopeless(err error) {
+	p.t.Helper()
+	if match := unsyncedCache.FindStringSubmatch(err.Error()); match != nil && p.isUnknown(schema.ParseGroupResource(match[1])) {
+		p.t.Fatalf("no such resource exists: %s: check the plural that the program passes to WithResource, or install the CRD", match[1])
+	}
+	if strings.Contains(err.Error(), `User "system:serviceaccount:`) {
+		p.t.Fatalf("the program lacks a permission: add it to the program's role or RBAC markers: %v", err)
+	}
+}
+
+// isUnknown reports whether discovery shows that the API server does not serve the resource.
+func (p *Process) isUnknown(resource schema.GroupResource) bool {
+	_, lists, err := discovery.NewDiscoveryClientForConfigOrDie(p.config).ServerGroupsAndResources()
+	served, parseErr := discovery.GroupVersionResources(lists)
+	for r := range served {
+		if r.GroupResource() == resource {
+			return false
+		}
+	}
+	return err == nil && parseErr == nil
 }
 
 func (p *Process) checkReadyz() error {
