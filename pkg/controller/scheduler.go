@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,7 +21,7 @@ import (
 // scheduler never calls the workqueue or the Queue. It is safe for concurrent use.
 type scheduler struct {
 	mu    sync.Mutex
-	items map[cache.ObjectName]*item // holds no idle key, unless the key is failing
+	items map[cache.ObjectName]*item // an idle key stays only if it is failing or pending
 	order *fairqueue.Queue
 }
 
@@ -47,12 +48,36 @@ type item struct {
 	enqueuedAt time.Time
 	// batchDue is when the wait of the pending batched events ends. It is zero if there are none.
 	batchDue time.Time
-	// scheduled is the retry or requeue that waits until the time in due. It then moves to elapsed.
+	// scheduled is the latest retry or requeue. checkDue copies it to elapsed, which start
+	// consumes.
 	scheduled, elapsed *Trigger
 }
 
 func (i *item) isPending() bool { return i.isDirty || !i.triggers.isEmpty() }
 func (i *item) isFailing() bool { return i.last != nil && i.last.ConsecutiveFailures > 0 }
+
+// maxTriggers is the maximum length of Outcome.Triggers.
+const maxTriggers = 10
+
+// triggerList collects the triggers of one reconcile. It stores the first maxTriggers triggers, and
+// only counts any further triggers.
+type triggerList struct {
+	kept    []*Trigger
+	omitted int
+}
+
+func (l *triggerList) isEmpty() bool { return len(l.kept) == 0 }
+
+func (l *triggerList) add(e *event) {
+	switch {
+	case slices.Contains(l.kept, e.trigger):
+		// The initial list or a resync enqueues a key once for each object that maps to the key.
+	case len(l.kept) < maxTriggers:
+		l.kept = append(l.kept, e.describe())
+	default:
+		l.omitted++
+	}
+}
 
 func newScheduler(shares map[Priority]int) *scheduler {
 	return &scheduler{
@@ -74,7 +99,8 @@ func (s *scheduler) update(key cache.ObjectName, f func(i *item, now time.Time))
 	f(i, now)
 }
 
-// hold records an event as a trigger of the key's next reconcile, without scheduling that reconcile.
+// hold records an event as a trigger of the key's next reconcile, without scheduling that
+// reconcile.
 func (s *scheduler) hold(key cache.ObjectName, e *event) {
 	s.update(key, func(i *item, _ time.Time) { i.triggers.add(e) })
 }

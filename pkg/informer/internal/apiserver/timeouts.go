@@ -1,7 +1,13 @@
 package apiserver
 
 import (
+	"context"
+	"fmt"
+	"io"
 	"math/rand/v2"
+	"net"
+	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -92,7 +98,8 @@ func timeoutsAfter(previous Result, idleTimeout time.Duration) watchTimeouts {
 	case previous.Outcome == Paused:
 		return watchTimeouts{server: brief, idle: idleTimeoutAfterPause + lateBy}
 	case previous.Outcome == Silent:
-		// The watch might only have been late. A brief watch can be much later and still end in time.
+		// The watch might only have been late. A brief watch can be much later and still end in
+		// time.
 		return watchTimeouts{server: brief, idle: idleTimeout}
 	case previous.wasBusy && idleTimeout >= 2*idleTimeoutAfterPause:
 		long := max(wait.Jitter(busyWatchTimeout, 1), regular)
@@ -109,4 +116,86 @@ func timeoutsAfter(previous Result, idleTimeout time.Duration) watchTimeouts {
 func regularTimeout(idleTimeout time.Duration) time.Duration {
 	longest, mostJitter := (idleTimeout-idleTimeout/15)/time.Second, idleTimeout/30/time.Second
 	return (longest - rand.N(mostJitter+1)) * time.Second
+}
+
+// responseTimeout is how long a list can go without receiving data. It is longer than both the API
+// server's timeout for a list and its interval between bookmarks, which are one minute each.
+const responseTimeout = 90 * time.Second
+
+// idleTimer cancels a request that receives no data for a given time. The timer runs only while the
+// caller is waiting for the server, so a slow caller does not trigger it.
+type idleTimer struct {
+	timeout time.Duration
+	timer   *time.Timer
+	cancel  context.CancelFunc
+	expired atomic.Bool
+	conn    atomic.Pointer[net.Conn] // the request's connection, or nil until it has one
+}
+
+// startIdleTimer starts an idleTimer, and returns it along with the context to use for the request.
+// When the timer expires, it calls onExpiry and then cancels that context.
+func startIdleTimer(ctx context.Context, timeout time.Duration, onExpiry func(*idleTimer)) (context.Context, *idleTimer) {
+	t := &idleTimer{timeout: timeout}
+	ctx, t.cancel = context.WithCancel(ctx)
+	t.timer = time.AfterFunc(timeout, func() {
+		t.expired.Store(true)
+		onExpiry(t)
+		t.cancel()
+	})
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(info httptrace.GotConnInfo) { t.conn.Store(&info.Conn) },
+	}), t
+}
+
+// closeConn closes the request's TCP connection, so that later requests open a new one.
+func (t *idleTimer) closeConn() {
+	if conn := t.conn.Load(); conn != nil {
+		(*conn).Close()
+	}
+}
+
+// wrapResponse wraps a response body so that the idle timeout applies to each Read. It must be
+// called with the body and the error that the request returned. It returns an error if the request
+// failed or the timer already expired.
+func (t *idleTimer) wrapResponse(body io.ReadCloser, err error) (io.ReadCloser, error) {
+	if !t.timer.Stop() {
+		if err == nil {
+			body.Close()
+		}
+		err = fmt.Errorf("no response within %v", t.timeout)
+	}
+	if err != nil {
+		t.cancel()
+		return nil, err
+	}
+	return idleBody{body, t}, nil
+}
+
+// idleBody wraps a response body, and runs the idle timer during each Read.
+type idleBody struct {
+	io.ReadCloser
+	idle *idleTimer
+}
+
+func (b idleBody) Read(p []byte) (int, error) {
+	b.idle.timer.Reset(b.idle.timeout)
+	defer b.idle.timer.Stop()
+	return b.ReadCloser.Read(p)
+}
+
+func (b idleBody) Close() error {
+	defer b.idle.cancel()
+	return b.ReadCloser.Close()
+}
+
+// watchBody wraps the body of a watch response, and converts every read error to io.EOF. A
+// Reflector resumes watching after io.EOF, but would relist after another error.
+type watchBody struct{ io.ReadCloser }
+
+func (b watchBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err != nil {
+		err = io.EOF
+	}
+	return n, err
 }
