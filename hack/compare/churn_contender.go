@@ -66,7 +66,8 @@ func newPodInformer(name string, config *rest.Config) cache.SharedIndexInformer 
 	case ours:
 		return must(informer.New[*corev1.Pod](config, resource, informer.Options{Transform: informer.StripManagedFields}))
 	case listerWatcher:
-		source := must(informer.NewListerWatcher[*corev1.Pod](config, resource, informer.ListerWatcherOptions{Transform: informer.StripManagedFields}))
+		source := must(informer.NewListerWatcher[*corev1.Pod](config, resource,
+			informer.ListerWatcherOptions{Transform: informer.StripManagedFields}))
 		return cache.NewSharedIndexInformer(source, &corev1.Pod{}, 0, indexers)
 	}
 	pods := coreinformers.NewPodInformer(kubernetes.NewForConfigOrDie(config), "", 0, indexers)

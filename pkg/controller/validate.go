@@ -9,9 +9,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// Validate returns an error if an option is negative, or if EnqueueByIndex was given an index that
-// does not exist. Run calls Validate. If you run your own worker loop, call Validate before you
-// start it. Handlers that are created after a successful call are not checked.
+// Validate returns an error if a number of workers or the timeout is negative, or if EnqueueByIndex
+// was given an index that does not exist. Run calls Validate. If you run your own worker loop, call
+// Validate before you start it. Handlers that are created after a successful call are not checked.
 func (q *Queue) Validate() error {
 	switch o := q.options; {
 	case o.Workers < 0:

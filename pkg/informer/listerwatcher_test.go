@@ -93,7 +93,8 @@ func TestTransformOfClientGoNeverGetsAnObjectTwice(t *testing.T) {
 func TestSkippedEventAdvancesAReflectorOfUnstructuredObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10)))
-		lw, err := NewListerWatcher[*unstructured.Unstructured](server.config(), widgets, ListerWatcherOptions{Transform: func(Object) { panic("bug") }})
+		lw, err := NewListerWatcher[*unstructured.Unstructured](server.config(), widgets,
+			ListerWatcherOptions{Transform: func(Object) { panic("bug") }})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -67,7 +67,8 @@ func TestControllersComeAndGo(t *testing.T) {
 			f.Check("the next event of the permanent controller", e2e.Equal(o.(*corev1.ConfigMap).Data["n"], fmt.Sprint(events.Add(1)-1)))
 		}
 		cached.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: count, UpdateFunc: func(_, o any) { count(o) }})
-		return manager.Controller{Primary: cached, Reconcile: func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }}, nil
+		succeed := func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }
+		return manager.Controller{Primary: cached, Reconcile: succeed}, nil
 	}
 	f.Must(m.Add(t.Context(), "permanent", controller.Options{}, permanent))
 	f.RunManager(m)

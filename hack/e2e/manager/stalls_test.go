@@ -23,7 +23,8 @@ func runMiswired(f *e2e.Fixture, o *manager.Options, wire func(*shared.Informer[
 	setUp := func(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 		apps := shared.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, shared.Options{})
 		wire(apps, queue)
-		return manager.Controller{Primary: apps, Reconcile: func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }}, nil
+		succeed := func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }
+		return manager.Controller{Primary: apps, Reconcile: succeed}, nil
 	}
 	f.Must(m.Add(f.Context(), "webapp", controller.Options{}, setUp))
 	f.RunManager(m)

@@ -65,7 +65,8 @@ func TestWhichObjectsArePaused(t *testing.T) {
 				var calls atomic.Int32
 				// This controller has no event handler, so only the Manager can enqueue the object.
 				setup := func(scope *shared.Scope, _ *controller.Queue) (Controller, error) {
-					return Controller{Primary: shared.Namespaced[*v1alpha1.WebApp](scope, webApps, shared.Options{}), Pausable: true, Reconcile: counting(&calls)}, nil
+					primary := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, shared.Options{})
+					return Controller{Primary: primary, Pausable: true, Reconcile: counting(&calls)}, nil
 				}
 				r.mustAdd("webapp", controller.Options{}, setup)
 				r.start()

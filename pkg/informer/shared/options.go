@@ -18,9 +18,9 @@ type Options struct {
 	Namespace                    string
 	LabelSelector, FieldSelector string
 	// Sharded adds FactoryOptions.ShardLabelSelector to the label selector, so that the informer
-	// caches only the objects of this process's shard. Set it for the primary informer (the informer
-	// for the kind that a controller reconciles). Also set it for the informers of the children,
-	// because children inherit the shard label from their owner.
+	// caches only the objects of this process's shard. Set it for the primary informer (the
+	// informer for the kind that a controller reconciles). Also set it for the informers of the
+	// children, because children inherit the shard label from their owner.
 	Sharded       bool
 	ShardSelector sharding.Selector
 	Optional      bool

@@ -30,7 +30,8 @@ func escapeExcept(text, kept string) string {
 	return escaped.String()
 }
 
-// Truncate returns at most maxBytes of text. If it removes anything, the result ends in an ellipsis.
+// Truncate returns at most maxBytes of text. If it removes anything, the result ends in an
+// ellipsis.
 func Truncate(text string, maxBytes int) string {
 	if len(text) <= maxBytes {
 		return text

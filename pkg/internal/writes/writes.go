@@ -1,7 +1,7 @@
 // Package writes inspects the HTTP requests that a client sends to the API server. [Parse]
 // determines which object a request writes, and [IsOutcomeUnknown] reports whether a failed write
-// may have been applied anyway. Informers use both to implement read-your-writes, and the queue uses
-// the other functions to recognize the events that its reconciles cause.
+// may have been applied anyway. Informers use both to implement read-your-writes, and the queue
+// uses the other functions to recognize the events that its reconciles cause.
 //
 // The package does not depend on the Go types of the objects or on caches.
 package writes
@@ -114,7 +114,8 @@ func MayBeDryRun(r *http.Request) bool {
 	return !isReadable || r.URL.Query().Has("dryRun") || len(options.DryRun) > 0
 }
 
-// decodeBody decodes the body of r, if there is one. It returns false if the body cannot be decoded.
+// decodeBody decodes the body of r, if there is one. It returns false if the body cannot be
+// decoded.
 func decodeBody(r *http.Request, into message) bool {
 	return r.Body == nil || r.Body == http.NoBody || decode(r.Header, RequestBody(r), into)
 }

@@ -23,8 +23,8 @@ const (
 	// quietPeriod is how long a revert must last before the earlier reverts of the field are
 	// forgotten.
 	quietPeriod = 10 * time.Minute
-	// initialBackoff is the initial backoff between the reverts of a contested field. The backoff doubles
-	// after each revert, up to maxBackoff.
+	// initialBackoff is the initial backoff between the reverts of a contested field. The backoff
+	// doubles after each revert, up to maxBackoff.
 	initialBackoff = time.Minute
 	maxBackoff     = 30 * time.Minute
 )

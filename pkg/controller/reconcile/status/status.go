@@ -36,7 +36,8 @@
 // object. Do not pass it another Go type for a built-in kind, such as a CustomResourceDefinition.
 //
 // If a Transform drops labels or annotations, Update leaves them unchanged. However, older API
-// servers, such as 1.34, then forget their field managers, so that a later apply cannot remove them.
+// servers, such as 1.34, then forget their field managers, so that a later apply cannot remove
+// them.
 //
 // Set sanitizes and truncates only the messages of conditions. Call [Sanitize] yourself for
 // untrusted text in other status fields.
@@ -60,7 +61,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/untrusted"
 )
 
-// The types of the conditions that [Set] writes. The package comment says when each of them is True.
+// The types of the conditions that [Set] writes. The package comment says when each of them is
+// True.
 const (
 	ConditionReady             = "Ready"
 	ConditionProgressing       = "Progressing"

@@ -20,8 +20,8 @@ import (
 const (
 	// probeInterval is how long a connection can make no progress before its health is checked.
 	probeInterval = 84 * time.Second
-	// The timeout of a health check starts at firstProbeTimeout and grows by 50% after each failure,
-	// up to maxProbeTimeout. This lets a slow but healthy API server pass eventually.
+	// The timeout of a health check starts at firstProbeTimeout and grows by 50% after each
+	// failure, up to maxProbeTimeout. This lets a slow but healthy API server pass eventually.
 	firstProbeTimeout = 10 * time.Second
 	maxProbeTimeout   = time.Minute
 	// sampleInterval is the time between probes while changes arrive.

@@ -42,7 +42,8 @@ func (c *Checker) compare(ctx context.Context, patience time.Duration) (listVers
 	case err != nil:
 		return "", err
 	case list.ResourceVersion == "":
-		return "", errInconclusive // the resource is computed for each request, as in metrics.k8s.io
+		// The resource is computed for each request, as in metrics.k8s.io.
+		return "", errInconclusive
 	case revision.IsOlder(list.ResourceVersion, startVersion):
 		return "", fmt.Errorf("%w: it is newer, so etcd was restored", errStale)
 	}
@@ -92,7 +93,8 @@ func (c *Checker) waitForChanges(ctx context.Context, listed Versions, listVersi
 			passedAt = cmp.Or(passedAt, time.Now())
 			return len(missing) == 0 || time.Since(passedAt) >= passedGracePeriod
 		}
-		// A change can have to wait for the late end of one watch, and then arrive late in the next.
+		// A change can have to wait for the late end of one watch, and then arrive late in the
+		// next.
 		return len(missing) == 0 || time.Since(advancedAt) >= patience+2*c.tracker.Snapshot().lateBy
 	})
 	return len(missing)

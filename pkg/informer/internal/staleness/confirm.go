@@ -50,9 +50,9 @@ func (c *Checker) RunConfirmations(ctx context.Context) {
 	}
 }
 
-// confirm waits until the store has caught up with a new list from the API server. If the watch does
-// not deliver the missing changes, confirm forces a relist. It returns true when the store is up to
-// date, or false if ctx is canceled first.
+// confirm waits until the store has caught up with a new list from the API server. If the watch
+// does not deliver the missing changes, confirm forces a relist. It returns true when the store is
+// up to date, or false if ctx is canceled first.
 func (c *Checker) confirm(ctx context.Context) bool {
 	if !pollUntil(ctx, func() bool { return c.cache.HasSynced() || c.tracker.Snapshot().NotInstalled() }) {
 		return false
