@@ -1,4 +1,4 @@
-# These variables configure the targets image, deploy and release. See docs/install.md.
+# These variables configure the targets image, deploy and release. See docs/guides/install.md.
 IMAGE ?=
 VERSION ?=
 PLATFORMS ?= linux/amd64 linux/arm64
@@ -20,7 +20,7 @@ demo: ## compare Steadwatch with client-go under four faults, on a local control
 	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ github.com/steadwatch/steadwatch/cmd/controller ./demo && bin/demo $(ARGS)
 
 .PHONY: lab
-lab: ## follow one change through the informer pipeline, on a local control plane; docs/pipeline.md has exercises
+lab: ## follow one change through the informer pipeline, on a local control plane; docs/tutorials/pipeline.md has exercises
 	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ example.com/platform/byhand-plain ./lab && bin/lab
 
 # "make test" tests the packages in these directories, and "make test-e2e" tests all other packages.
@@ -39,7 +39,7 @@ test-race: ## run both sets of tests with the race detector; this recompiles eve
 	hack/test.sh -race $(ARGS)
 
 .PHONY: sweep
-sweep: ## run the fault sweep (docs/sweep.md) on both controllers, without the race detector; SCENARIOS=app- selects scenarios
+sweep: ## run the fault sweep (docs/guides/sweep.md) on both controllers, without the race detector; SCENARIOS=app- selects scenarios
 	WHAT=hack/e2e/sweep hack/goenv.sh hack/test.sh -tags long -timeout 90m -run '^TestSweep$$/$(or $(SCENARIOS),.)' $(ARGS)
 
 # The limits and figures in the long tests were measured on the pinned version of Kubernetes.

@@ -8,12 +8,15 @@ import (
 	"testing"
 )
 
-// Every block of Go in the tutorials must be quoted from the examples, which are compiled and tested.
+// Every block of Go in these pages must be quoted from the examples, which are compiled and tested.
 func TestExcerptsMatchTheExamples(t *testing.T) {
 	sources := read(t, "examples/*.go") + read(t, "examples/*/main.go") + read(t, "examples/*/sweep_test.go") +
 		read(t, "examples/billing/*.go") + read(t, "../pkg/controller/reconcile/child/recipes_system_test.go") +
 		read(t, "../pkg/controller/applicationroute/dependencies.go")
-	for _, page := range []string{"by-hand.md", "embed.md", "external-system.md", "pipeline.md", "platforms.md", "sweep.md"} {
+	for _, page := range []string{
+		"tutorials/*.md", "guides/by-hand.md", "guides/caches.md", "guides/children.md", "guides/deploy-an-operator.md",
+		"guides/external-system.md", "guides/platforms.md", "guides/sweep.md",
+	} {
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
 		if len(blocks) == 0 {
 			t.Errorf("%s: got no block of Go, want at least one", page)
@@ -30,7 +33,7 @@ func TestExcerptsMatchTheExamples(t *testing.T) {
 // operators in hack/e2e/migrate.
 func TestDiffsMatchTheMigratedOperators(t *testing.T) {
 	source := read(t, "../hack/e2e/migrate/operators_test.go")
-	diffs := regexp.MustCompile("(?s)```diff(\n.*?)```").FindAllStringSubmatch(read(t, "migrate.md"), -1)
+	diffs := regexp.MustCompile("(?s)```diff(\n.*?)```").FindAllStringSubmatch(read(t, "guides/migrate.md"), -1)
 	if len(diffs) != 5 {
 		t.Errorf("got %d diffs, want one for each of five kinds of operators", len(diffs))
 	}
@@ -48,7 +51,7 @@ func TestSectionsOfTheMigrationGuideQuoteTheirTests(t *testing.T) {
 		"Read your own writes":                    "writes_test.go",
 	} {
 		source := read(t, "../hack/e2e/migrate/"+file)
-		_, section, _ := strings.Cut(read(t, "migrate.md"), "\n### "+heading+"\n")
+		_, section, _ := strings.Cut(read(t, "guides/migrate*.md"), "## "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n#")
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(section, -1)
 		if len(blocks) == 0 {
@@ -58,6 +61,18 @@ func TestSectionsOfTheMigrationGuideQuoteTheirTests(t *testing.T) {
 			if !strings.Contains(source, block[1]) {
 				t.Errorf("%s does not have these lines; copy them again:%s", file, block[1])
 			}
+		}
+	}
+}
+
+func TestIndexLinksToEveryPage(t *testing.T) {
+	pages, err := filepath.Glob("*/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("got the pages %q and the error %v, want at least one page", pages, err)
+	}
+	for _, page := range pages {
+		if !strings.HasPrefix(page, "runbooks/") && !strings.Contains(read(t, "README.md"), "("+page) {
+			t.Errorf("README.md does not link to %s: add the page to a reader's path", page)
 		}
 	}
 }

@@ -3,7 +3,7 @@
 //
 //	scaffold -module github.com/acme/shop -group shop.acme.io -kind Website shop
 //
-// docs/embed.md explains the project and shows how to extend it.
+// docs/tutorials/first-operator.md explains the project and shows how to extend it.
 package main
 
 import (
@@ -19,8 +19,8 @@ import (
 	"text/template"
 )
 
-// templates holds one template for each file of the project. Each name ends in ".tmpl", and "KIND"
-// in a name stands for the kind in lowercase.
+// templates holds one template for each file of the project. Each name ends in ".tmpl". GROUP,
+// VERSION and KIND in a path are replaced. A template whose result is empty creates no file.
 //
 //go:embed all:template
 var templates embed.FS
@@ -29,6 +29,7 @@ func main() {
 	var p project
 	flag.StringVar(&p.Module, "module", "", "Go module of the project, such as github.com/acme/shop")
 	flag.StringVar(&p.Group, "group", "", "API group, such as shop.acme.io")
+	flag.StringVar(&p.Version, "version", "v1alpha1", "API version")
 	flag.StringVar(&p.Kind, "kind", "", "kind, such as Website")
 	flag.StringVar(&p.Plural, "plural", "", "plural of the kind, such as Mice (default: the regular English plural)")
 	flag.BoolVar(&p.ClusterScoped, "cluster-scoped", false, "make the kind cluster-scoped instead of namespaced")
@@ -47,6 +48,9 @@ func main() {
 		os.Exit(1)
 	}
 	fmt.Printf("Created %s. Run \"make test\" there to generate its code and to test it.\n", flag.Arg(0))
+	if p.ClusterScoped {
+		fmt.Printf("Everyone who can create a %s can run pods in any namespace. See README.md there.\n", p.Kind)
+	}
 }
 
 // create writes the project to dir. It validates all input before it writes the first file.
@@ -62,20 +66,24 @@ func create(p project, dir string) error {
 	if err := p.validate(); err != nil {
 		return err
 	}
-	if p.Version, p.Replace, err = findSteadwatch(dir); err != nil {
+	if p.SteadwatchVersion, p.Replace, err = findSteadwatch(dir); err != nil {
 		return err
 	}
+	paths := strings.NewReplacer("template", "", ".tmpl", "", "GROUP", p.groupDirectory(), "VERSION", p.Version, "KIND", p.Singular())
 	return fs.WalkDir(templates, "template", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil {
+		if err != nil || entry.IsDir() {
 			return err
-		}
-		target := filepath.Join(dir, strings.NewReplacer("template", "", ".tmpl", "", "KIND", p.Singular()).Replace(name))
-		if entry.IsDir() {
-			return os.MkdirAll(target, 0o755)
 		}
 		content, err := render(name, p)
 		if err != nil {
 			return fmt.Errorf("render %s: %w", name, err)
+		}
+		if len(content) == 0 {
+			return nil
+		}
+		target := filepath.Join(dir, paths.Replace(name))
+		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
+			return err
 		}
 		return os.WriteFile(target, content, 0o644)
 	})

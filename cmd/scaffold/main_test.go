@@ -10,20 +10,22 @@ import (
 	"testing"
 )
 
-var shop = project{Module: "github.com/acme/shop", Group: "shop.acme.io", Kind: "Website"}
+var shop = project{Module: "github.com/acme/shop", Group: "shop.acme.io", Version: "v1alpha1", Kind: "Website"}
 
 func TestInvalidInputLeavesNothingBehind(t *testing.T) {
 	for argument, values := range map[string][]string{
 		"-module":   {"", "https://github.com/acme/shop", "acme/shop/", "../shop", "my shop"},
 		"-group":    {"", "shop", "Shop.acme.io", "shop.acme.io/v1", "shop.k8s.io", "1.5"},
-		"-kind":     {"", "website", "Web-Site", "Package", "Test", strings.Repeat("A", 41)},
+		"-version":  {"", "1", "V1", "v1alpha", "v1/.."},
+		"-kind":     {"", "website", "Web-Site", "Package", "Main", "Test", strings.Repeat("A", 41)},
 		"-plural":   {"web-sites", "map"},
 		"DIRECTORY": {"Shop", "web_shop", "shop-", "kube", "missing/shop"},
 	} {
 		for _, value := range values {
 			p, parent, dir := shop, t.TempDir(), "shop"
 			fields := map[string]*string{
-				"-module": &p.Module, "-group": &p.Group, "-kind": &p.Kind, "-plural": &p.Plural, "DIRECTORY": &dir,
+				"-module": &p.Module, "-group": &p.Group, "-kind": &p.Kind, "-plural": &p.Plural,
+				"-version": &p.Version, "DIRECTORY": &dir,
 			}
 			*fields[argument] = value
 			if err := create(p, filepath.Join(parent, dir)); err == nil || !strings.HasPrefix(err.Error(), argument+": ") {
@@ -40,8 +42,8 @@ func TestExistingDirectoryMustBeEmpty(t *testing.T) {
 	dir := t.TempDir() + "/shop"
 	must(t, os.MkdirAll(dir+"/.git", 0o700))
 	must(t, create(shop, dir))
-	must(t, os.WriteFile(dir+"/main.go", []byte("edited"), 0o600))
-	if err := create(shop, dir); err == nil || read(t, dir+"/main.go") != "edited" {
+	must(t, os.WriteFile(dir+"/Makefile", []byte("edited"), 0o600))
+	if err := create(shop, dir); err == nil || read(t, dir+"/Makefile") != "edited" {
 		t.Errorf("got error %v for an existing project, want an error and unchanged files", err)
 	}
 }
@@ -52,6 +54,43 @@ func TestCloneIsReplacedWithARelativePath(t *testing.T) {
 	match := regexp.MustCompile(`=> "(\.\./.*)"`).FindStringSubmatch(read(t, dir+"/go.mod"))
 	if match == nil || read(t, dir+"/"+match[1]+"/go.mod") != read(t, "../../go.mod") {
 		t.Errorf("got the replacement %q, want the relative path of this repository", match)
+	}
+}
+
+func TestPathsAndClientsAreNamedAfterTheGroup(t *testing.T) {
+	for group, want := range map[string]struct{ directory, client string }{
+		"pg.acme.io":       {"pg", "PgV1alpha1()"},
+		"pet-shop.acme.io": {"petshop", "PetShopV1alpha1()"},
+		"xn--a.acme.io":    {"xna", "XnAV1alpha1()"},
+		"3d.acme.io":       {"group3d", "Group3dV1alpha1()"},
+		"internal.acme.io": {"groupinternal", "GroupInternalV1alpha1()"},
+	} {
+		p, dir := shop, t.TempDir()+"/pgop"
+		p.Group = group
+		must(t, create(p, dir))
+		read(t, dir+"/pkg/apis/"+want.directory+"/v1alpha1/website_types.go")
+		if !strings.Contains(read(t, dir+"/pkg/controller/website/controller.go"), "."+want.client) {
+			t.Errorf("%s: the controller does not call %s", group, want.client)
+		}
+	}
+}
+
+func TestClusterScopedProjectWarnsAndHasNoNamespacedOverlay(t *testing.T) {
+	p, dir := shop, t.TempDir()+"/shop"
+	p.ClusterScoped = true
+	must(t, create(p, dir))
+	if !strings.Contains(read(t, dir+"/README.md"), "can run pods in any namespace") {
+		t.Error("got no warning in README.md, want one")
+	}
+	if _, err := os.Stat(dir + "/manifests/namespaced"); !os.IsNotExist(err) {
+		t.Errorf("got the error %v for manifests/namespaced, want it not to exist", err)
+	}
+}
+
+// OpenShift assigns the user itself, and rejects a pod that chooses one.
+func TestDeploymentChoosesNoUser(t *testing.T) {
+	if strings.Contains(read(t, "template/manifests/base/deployment.yaml.tmpl"), "runAsUser:") {
+		t.Error("got runAsUser in the Deployment, want only runAsNonRoot")
 	}
 }
 

@@ -17,12 +17,13 @@ import (
 
 // project holds the values that the templates refer to.
 type project struct {
-	Name                        string // names the program, its namespace and its roles
-	Module, Group, Kind, Plural string
-	ClusterScoped               bool
+	Name                                 string // names the program, its namespace and its roles
+	Module, Group, Version, Kind, Plural string
+	ClusterScoped                        bool
 
-	Version string // the version of Steadwatch that go.mod requires
-	Replace string // the relative path of a clone of Steadwatch, or "" for a released version
+	SteadwatchVersion string // the version that go.mod requires
+	// Replace is the relative path of a clone of Steadwatch, or "" for a released version.
+	Replace string
 }
 
 // Singular returns the kind in lowercase, such as "website".
@@ -35,10 +36,28 @@ func (p project) Resource() string { return strings.ToLower(p.Plural) }
 func (p project) GoPlural() string { return camelCase(p.Plural) }
 
 // GoGroup returns the name of the API group in the generated clientset, such as "Shop".
-func (p project) GoGroup() string { return camelCase(p.Name) }
+func (p project) GoGroup() string { return camelCase(p.shortGroup()) }
+
+// GroupClient returns the clientset's method for the group and version, such as "ShopV1alpha1".
+func (p project) GroupClient() string { return p.GoGroup() + camelCase(p.Version) }
+
+// APIDirectory returns the directory of the types below pkg/apis, such as "shop/v1alpha1".
+func (p project) APIDirectory() string { return p.groupDirectory() + "/" + p.Version }
+
+func (p project) groupDirectory() string { return strings.ReplaceAll(p.shortGroup(), "-", "") }
+
+// shortGroup returns the first label of the group, such as "shop". It adds a prefix to a label that
+// cannot start an identifier, or that has a special meaning as a directory or in generated code.
+func (p project) shortGroup() string {
+	label, _, _ := strings.Cut(p.Group, ".")
+	if matches(`\d.*|internal|meta|testdata|vendor`, label) {
+		return "group-" + label
+	}
+	return label
+}
 
 func camelCase(name string) (result string) {
-	for word := range strings.SplitSeq(name, "-") {
+	for word := range strings.FieldsFuncSeq(name, func(r rune) bool { return r == '-' }) {
 		result += strings.ToUpper(word[:1]) + word[1:]
 	}
 	return result
@@ -54,11 +73,12 @@ func regularPlural(kind string) string {
 	return kind + "s"
 }
 
-// reservedKinds lists the kinds, in lowercase, that would break the project. The first line holds
-// names that are taken, and the second line holds words that are not strings in YAML. The remaining
-// words would exclude a generated file from the build, as in fake_test.go.
+// reservedKinds lists the kinds, in lowercase, that would break the project. The first two lines
+// hold names that are taken, and the third line holds words that are not strings in YAML. The
+// remaining words would exclude a generated file from the build, as in fake_test.go.
 var reservedKinds = strings.Fields(`
 	doc resource watchevent createoptions deleteoptions getoptions listoptions patchoptions updateoptions
+	documentation internal main testdata vendor
 	on off yes no true false null
 	test aix android darwin dragonfly freebsd hurd illumos ios js linux nacl netbsd openbsd plan9 solaris wasip1 windows zos
 	amd64 arm arm64 loong64 mips mips64 ppc ppc64 riscv riscv64 s390 s390x sparc wasm`)
@@ -74,6 +94,8 @@ func (p project) validate() error {
 		return fmt.Errorf("-group: got %q, want a lowercase domain such as shop.acme.io", p.Group)
 	case matches(`(.*\.)?(k8s|kubernetes)\.io`, p.Group):
 		return fmt.Errorf("-group: %s is reserved for Kubernetes: use a domain of your own", p.Group)
+	case !matches(`v[1-9]\d{0,8}((alpha|beta)[1-9]\d{0,8})?`, p.Version):
+		return fmt.Errorf("-version: got %q, want a version such as v1alpha1, v2beta1 or v1", p.Version)
 	case !matches(`[A-Z][A-Za-z0-9]{1,39}`, p.Kind):
 		return fmt.Errorf("-kind: got %q, want 2 to 40 letters and digits that start with a capital letter, such as Website", p.Kind)
 	case token.IsKeyword(p.Singular()) || slices.Contains(reservedKinds, p.Singular()):

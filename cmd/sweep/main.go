@@ -4,8 +4,8 @@
 //
 //	sweep scenario.yaml
 //
-// docs/sweep.md describes the scenario file. The exit code is 0 if there are no findings, 1 if
-// there are findings, and 2 if the sweep could not be completed.
+// docs/reference/sweep.md describes the scenario file. The exit code is 0 if there are no findings,
+// 1 if there are findings, and 2 if the sweep could not be completed.
 package main
 
 import (

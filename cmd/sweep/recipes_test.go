@@ -24,9 +24,9 @@ const recipeSteps = `steps:
 - {apply: {apiVersion: v1, kind: ConfigMap, metadata: {name: other}}, noFaults: true}
 - {apply: ` + configMap + `, want: {apiVersion: v1, kind: Secret}}`
 
-// Each recipe of docs/sweep.md is the beginning of a scenario, for an operator that needs it.
+// Each recipe of docs/guides/sweep.md is the beginning of a scenario, for an operator that needs it.
 func TestRecipesOfTheGuide(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/sweep.md")
+	guide, err := os.ReadFile("../../docs/guides/sweep.md")
 	if err != nil {
 		t.Fatal(err)
 	}

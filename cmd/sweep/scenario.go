@@ -114,7 +114,7 @@ func decodeFile(path string) (file scenarioFile, _ error) {
 	}
 	unknown, err := strictjson.UnmarshalStrict(data, &file)
 	if err == nil && len(unknown) > 0 {
-		err = fmt.Errorf("%w: docs/sweep.md lists the fields", unknown[0])
+		err = fmt.Errorf("%w: docs/reference/sweep.md lists the fields", unknown[0])
 	}
 	return file, err
 }

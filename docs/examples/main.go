@@ -1,5 +1,5 @@
 // Command platform runs three example controllers in one process: for Foos, CronJobs and Tenants.
-// docs/embed.md lists what each of them shows.
+// docs/examples/README.md lists what each of them shows.
 package main
 
 import (

@@ -166,7 +166,7 @@ func TestClusterScopedOwner(t *testing.T) {
 	}
 }
 
-// This test follows docs/external-system.md.
+// This test follows docs/guides/external-system.md.
 func TestBillingStopsAnswering(t *testing.T) {
 	c := install(t, plane.ForTest(t))
 	var token atomic.Pointer[string]

@@ -27,7 +27,7 @@ var (
 	secretResource  = corev1.SchemeGroupVersion.WithResource("secrets")
 )
 
-// docs/embed.md quotes the next three functions, as the recipe for referenced Secrets.
+// docs/guides/caches.md quotes the next three functions, as the recipe for referenced Secrets.
 
 func keepOnlyIdentity(o informer.Object) {
 	o.(*metav1.PartialObjectMetadata).ObjectMeta = informer.Identity(o)

@@ -7,7 +7,7 @@
 // The parts are lifecycle, job, growth, informer, churn and shards. In each round, every contender (an
 // implementation that is measured) runs once as a new process. Each measurement is logged to stderr. Markdown
 // tables go to stdout. They show the median and the range over all rounds, for each figure and for
-// the ratio of Steadwatch to each other contender. docs/performance.md explains the figures.
+// the ratio of Steadwatch to each other contender. docs/reference/performance.md explains the figures.
 //
 // The working directory must be the root of the repository, with the contenders in bin/. CPU time
 // and peak RSS come from /proc, so the command needs Linux. Keep the machine otherwise idle.
@@ -52,7 +52,7 @@ var (
 	webApps      = flag.Int("webapps", 2000, "job: number of WebApps, half of which share one ConfigMap")
 	idle         = flag.Duration("idle", 5*time.Second, "job: length of the idle phase")
 	sizes        = flag.String("sizes", "1000,3000,10000", "growth: numbers of WebApps")
-	plotFile     = flag.String("plot", "docs/growth.svg", "growth: the .svg or .png file to write")
+	plotFile     = flag.String("plot", "docs/images/growth.svg", "growth: the .svg or .png file to write")
 	objects      = flag.Int("objects", 20000, "informer, churn: number of Pods, and of custom resources")
 	changeRate   = flag.Float64("rate", 100, "churn: changes per second")
 	churnFor     = flag.Duration("churn", 8*time.Minute, "churn: how long the Pods change")

@@ -20,7 +20,7 @@ func describeServers() {
 	if !optimized {
 		log.Fatalf("%s is %s, but the benchmarks need a release build or the default compiler flags. "+
 			"Set STEADWATCH_K8S=conda-forge, or unset it and set KUBEBUILDER_ASSETS to a directory with such a kube-apiserver. "+
-			"docs/performance.md shows how to compile one.", apiServer, apiServerBuild)
+			"docs/reference/performance.md shows how to compile one.", apiServer, apiServerBuild)
 	}
 	etcdBuild, _ := describeBuild(must(os.ReadFile(etcd)))
 	fmt.Printf("- kube-apiserver (%s) is %s.\n- etcd (%s) is %s.\n\n", version(apiServer), apiServerBuild, version(etcd), etcdBuild)

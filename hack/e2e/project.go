@@ -19,7 +19,7 @@ func NewProject(t *testing.T) (dir string) {
 	if err := os.Symlink(Root(t), parent+"/steadwatch"); err != nil {
 		t.Fatal(err)
 	}
-	command, _, _ := strings.Cut(CodeBlock(t, "docs/embed.md", "1. Create a project", "sh"), "\n")
+	command, _, _ := strings.Cut(CodeBlock(t, "docs/tutorials/first-operator.md", "1. Create a project", "sh"), "\n")
 	Output(t, Shell(t, parent, command))
 	return parent + "/shop"
 }

@@ -59,7 +59,7 @@ func (l *lab) run(ctx context.Context) error {
 		}
 		fmt.Fprintln(l.out, "PASSED")
 	}
-	fmt.Fprintln(l.out, "\nAll parts passed. docs/pipeline.md explains this output, starting with part 1.")
+	fmt.Fprintln(l.out, "\nAll parts passed. docs/tutorials/pipeline.md explains this output, starting with part 1.")
 	fmt.Fprintln(l.out, "In the exercises on that page, you break docs/examples/byhand-plain/main.go and run the lab again.")
 	return nil
 }

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	pageFile   = "../../docs/pipeline.md"
+	pageFile   = "../../docs/tutorials/pipeline.md"
 	sourceFile = "../../docs/examples/byhand-plain/main.go"
 )
 
-// TestPage does what docs/pipeline.md tells its reader to do, and expects what the page says will happen.
+// TestPage does what docs/tutorials/pipeline.md tells its reader to do, and expects what the page says will happen.
 func TestPage(t *testing.T) {
 	control := controlplane.ForTest(t, controlPlaneConfig())
 	page, source := read(t, pageFile), read(t, sourceFile)
@@ -50,7 +50,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// exercise is an exercise of docs/pipeline.md. Replacing before with after in byhand-plain's source must
+// exercise is an exercise of docs/tutorials/pipeline.md. Replacing before with after in byhand-plain's source must
 // make the lab print the lines in output.
 type exercise struct{ before, after, output string }
 

@@ -5,7 +5,7 @@
 //
 // The lab has six parts. The first part scales a ReplicaSet and shows byhand-plain's output, and each of
 // the other parts injects a fault. After each part, the lab checks on the API server that byhand-plain
-// has done its job. It stops at the first part that fails. docs/pipeline.md has an exercise for
+// has done its job. It stops at the first part that fails. docs/tutorials/pipeline.md has an exercise for
 // each part.
 //
 // parts.go defines the parts, lab.go holds their shared helpers, and process.go runs byhand-plain and

@@ -1,6 +1,6 @@
 // Command simulate runs a workload on Steadwatch's queue and on client-go's queue, and prints the
 // results side by side. It runs the real queue code on a fake clock, so simulating half an hour
-// takes seconds. docs/queue.md has examples, and "make simulate ARGS=-h" lists the flags.
+// takes seconds. docs/guides/tune-the-queue.md has examples, and "make simulate ARGS=-h" lists the flags.
 //
 // flags.go and group.go parse the settings and the workload. simulation.go runs the workload on
 // each of the queues in queues.go. report.go and plot.go show the results.

@@ -141,7 +141,7 @@ func TestProgramPrintsOnlyTheReport(t *testing.T) {
 
 func TestCommandsInTheDocsAreValid(t *testing.T) {
 	t.Chdir("../..")
-	docs, err := os.ReadFile("docs/queue.md")
+	docs, err := os.ReadFile("docs/guides/tune-the-queue.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,21 +10,21 @@
 // The queue holds keys. A key is the namespace and name of an object to reconcile. The queue is
 // built on client-go's typed workqueue and works with any informer. It adds priorities, fairness
 // between namespaces, a backoff of at most 30 seconds by default, and the detection of hot loops.
-// docs/queue.md explains how to tune it.
+// docs/guides/tune-the-queue.md explains how to tune it.
 //
 // # Reading order
 //
 // These four files follow an event from its handler to a worker:
 //
-//	handlers.go   maps an informer's event to keys and a priority
+//	handlers.go   maps an informer's event to keys and a priority, and describes the event
 //	queue.go      takes in the event, and adds each key to client-go's workqueue
 //	scheduler.go  holds the state of each key, and picks the next key (internal/fairqueue)
 //	worker.go     reconciles the key, and decides whether to requeue it
 //
 // Each of the other files answers one question:
 //
-//	trigger.go       Why did this reconcile run? (internal/fielddiff)
-//	outcome.go       How did it end?
+//	trigger.go       Which reasons for a reconcile exist?
+//	outcome.go       How did a reconcile end?
 //	errors.go        What does its error mean?
 //	writes.go        What has it written?
 //	loop.go          Does it keep triggering itself? (internal/hotloop)
@@ -41,7 +41,8 @@
 //     events (see [EventHandler.Batch]), and the events that result from the reconciles of a key
 //     that is suspected of a hot loop (see [Loop]).
 //   - Hot loops are detected only if the controller uses the Queue's event handlers, Run or
-//     ProcessNextItem, and [RecordWrites]. docs/queue.md lists the loops that are not detected.
+//     ProcessNextItem, and [RecordWrites]. docs/reference/queue.md lists the loops that are not
+//     detected.
 //   - A reconcile that never returns blocks its own key until the process exits.
 //   - A running reconcile is never interrupted for another key. One namespace leaves a worker free
 //     (see Options.WorkersPerNamespace), but slow keys that are cluster-scoped or in two namespaces

@@ -61,7 +61,7 @@ func (s stepper) run(t *testing.T, o Options) (took time.Duration, wasSuspected 
 }
 
 // No rule can tell these controllers from a hot loop, so a false positive must do little harm. The
-// table in docs/queue.md comes from the log of this test.
+// table in docs/reference/queue.md comes from the log of this test.
 func TestCostOfAWrongVerdict(t *testing.T) {
 	for name, test := range map[string]struct {
 		stepper
@@ -200,7 +200,7 @@ func TestDelayDoesNotKeepALoopAlive(t *testing.T) {
 }
 
 // The response to a patch that changes nothing contains another client's latest edit. Edits at a
-// steady rate can therefore look like a hot loop. docs/queue.md describes this problem and its
+// steady rate can therefore look like a hot loop. docs/reference/queue.md describes this problem and its
 // remedy.
 func TestPatchWithoutEffectBesideSteadyEdits(t *testing.T) {
 	t.Parallel()

@@ -25,7 +25,7 @@ import (
 
 // The tests in this file run the same code on client-go's SharedIndexInformer and Indexer, and on
 // ours. Each difference that they assert has a row in the table "Differences in the interfaces" of
-// docs/informer.md.
+// docs/reference/informer.md.
 
 // results holds what each setup must observe. An empty field means the same as the field before it.
 type results struct{ clientGo, ours, withWrites string }
@@ -55,10 +55,13 @@ handler rejected: true`}
 		handler, err := f.AddEventHandler(cache.ResourceEventHandlerFuncs{})
 		f.must(err)
 		observe := func(when string) {
-			synced := []bool{f.HasSynced(), cache.IsDone(f.HasSyncedChecker()), handler.HasSynced(), cache.IsDone(handler.HasSyncedChecker())}
+			synced := []bool{
+				f.HasSynced(), cache.IsDone(f.HasSyncedChecker()), handler.HasSynced(), cache.IsDone(handler.HasSyncedChecker()),
+			}
 			versions := []string{f.LastSyncResourceVersion(), f.GetStore().LastStoreSyncResourceVersion()}
 			configurable := []bool{f.SetTransform(nil) == nil, f.SetWatchErrorHandler(func(*cache.Reflector, error) {}) == nil}
-			observed += fmt.Sprintf("\n%s: synced=%v stopped=%v versions=%q configurable=%v", when, synced, f.IsStopped(), versions, configurable)
+			observed += fmt.Sprintf("\n%s: synced=%v stopped=%v versions=%q configurable=%v",
+				when, synced, f.IsStopped(), versions, configurable)
 		}
 		observe("created")
 		f.start()
@@ -136,7 +139,9 @@ after Replace, Add and Delete: [n/y]`}
 		_, found, err := x.Get(cache.DeletedFinalStateUnknown{Key: "n/a"})
 		observe("Get of a tombstone", fmt.Sprint(found, err))
 		observe("Get in a namespace that is not watched", f.get("other/a"))
-		f.must(errors.Join(x.Replace([]any{unstructuredWidget("x")}, "9"), x.Add(unstructuredWidget("y")), x.Delete(cache.ExplicitKey("n/x"))))
+		f.must(x.Replace([]any{unstructuredWidget("x")}, "9"))
+		f.must(x.Add(unstructuredWidget("y")))
+		f.must(x.Delete(cache.ExplicitKey("n/x")))
 		observe("after Replace, Add and Delete", x.ListKeys())
 		return observed
 	})
@@ -235,7 +240,8 @@ func TestContractTransformDropsTheResourceVersion(t *testing.T) {
 func TestContractTransformReturnsNoRuntimeObject(t *testing.T) {
 	want := results{
 		clientGo: "version 1",
-		ours: "the object is undecodable: transform: the result is a *v1.ObjectMeta, but must implement runtime.Object and metav1.Object; " +
+		ours: "the object is undecodable: transform: " +
+			"the result is a *v1.ObjectMeta, but must implement runtime.Object and metav1.Object; " +
 			"correct the transform function of the controller's informer for widgets",
 	}
 	compareSetups(t, want, func(f *contractFixture) string {
@@ -262,7 +268,8 @@ func TestContractWritesBeforeTheirEvents(t *testing.T) {
 		f.freezeWatch()
 		f.must(f.client.Delete(f.ctx, "a", metav1.DeleteOptions{}))
 		f.update("b")
-		return fmt.Sprintf("deleted: %s, created: %s, index values: %v", f.get("n/a"), f.get("n/b"), f.GetIndexer().ListIndexFuncValues("name"))
+		return fmt.Sprintf("deleted: %s, created: %s, index values: %v",
+			f.get("n/a"), f.get("n/b"), f.GetIndexer().ListIndexFuncValues("name"))
 	})
 }
 
@@ -315,7 +322,8 @@ func TestContractUpdateOfTheStore(t *testing.T) {
 }
 
 func TestContractObjectThatNoWatchHasDelivered(t *testing.T) {
-	compareSetups(t, results{clientGo: "initial a, update a", withWrites: "delete b, initial a, update a"}, func(f *contractFixture) string {
+	want := results{clientGo: "initial a, update a", withWrites: "delete b, initial a, update a"}
+	compareSetups(t, want, func(f *contractFixture) string {
 		calls := f.record(0)
 		f.start()
 		f.freezeWatch()

@@ -37,7 +37,7 @@ import (
 // memory. A transform that modifies the object must be idempotent, and must not write to the
 // namespace, name or UID.
 //
-// docs/by-hand.md shows a complete controller, and lists what an [Informer] adds.
+// docs/guides/by-hand.md shows a complete controller, and lists what an [Informer] adds.
 type ListerWatcher struct {
 	source  *listWatch
 	cluster string

@@ -5,7 +5,7 @@
 //  2. A rate limiter that caps the backoff.
 //  3. A canary that fails /healthz when watches no longer deliver events.
 //
-// docs/by-hand.md explains each part, and rbac.yaml lists the permissions.
+// docs/guides/by-hand.md explains each part, and rbac.yaml lists the permissions.
 package main
 
 import (
@@ -69,7 +69,8 @@ func run(ctx context.Context) error {
 	kube := kubernetes.NewForConfigOrDie(config)
 
 	// Part 1: client-go's informers get their objects from Steadwatch's ListerWatchers.
-	fooSource, err := informer.NewListerWatcher[*api.Foo](config, api.SchemeGroupVersion.WithResource("foos"), informer.ListerWatcherOptions{})
+	fooSource, err := informer.NewListerWatcher[*api.Foo](config,
+		api.SchemeGroupVersion.WithResource("foos"), informer.ListerWatcherOptions{})
 	if err != nil {
 		return err
 	}

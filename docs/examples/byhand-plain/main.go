@@ -5,7 +5,7 @@
 //	5 workqueue → 6 reconcile → 7 clientset
 //
 // Each step prints what it does. "make lab" starts a local control plane and runs byhand-plain
-// against it. docs/pipeline.md explains the output and contains exercises.
+// against it. docs/tutorials/pipeline.md explains the output and contains exercises.
 //
 // Use it only for learning. It never deletes a Pod, ignores the state of Pods, and would compete
 // with the ReplicaSet controller of a real cluster.

@@ -1,6 +1,6 @@
 // Command issuer creates a Secret for each ServiceAccount that has the label example.com/token. It
-// uses only client-go. It contains a deliberate bug, and docs/sweep.md shows how to find and fix
-// it.
+// uses only client-go. It contains a deliberate bug, and docs/tutorials/first-sweep.md shows how to
+// find and fix it.
 package main
 
 import (

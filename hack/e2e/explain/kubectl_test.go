@@ -70,7 +70,7 @@ func TestKubectl(t *testing.T) {
 	f.ApplyWebApp("stray", "steadwatch.tejo.dev/shard: green", "")
 	expect("explain webapp/stray -n NS", 1, `shard "green", which is not running`)
 
-	// The permissions that docs/install.md lists are enough.
+	// The permissions that docs/guides/install.md lists are enough.
 	f.Must(f.ControlPlane.Apply(t.Context(), fmt.Appendf(nil, pluginRBAC, f.Namespace)))
 	expect("explain webapp/web -n NS --lease NS --as oncall", 0, "converged: ")
 	expect("queue --as oncall", 2, `in the namespace "steadwatch-system"`)

@@ -22,7 +22,7 @@ import (
 )
 
 // go test -C hack ./e2e/explain -run TestPage -update
-var update = flag.Bool("update", false, "have TestPage make the pictures of docs, and record docs/pipeline.html")
+var update = flag.Bool("update", false, "have TestPage make the pictures of docs, and record docs/tutorials/pipeline.html")
 
 // TestPage opens the live page of the real binary in a real browser.
 func TestPage(t *testing.T) {
@@ -61,7 +61,7 @@ func TestPage(t *testing.T) {
 
 	if *update {
 		b.eval("document.querySelector('input').value = ''")
-		recordPage(f, page+"debug/", "../../../docs/pipeline.html")
+		recordPage(f, page+"debug/", "../../../docs/tutorials/pipeline.html")
 		b.eval("document.activeElement.blur(), scrollTo(0, 0)")
 		for _, scheme := range []string{"light", "dark"} {
 			b.show(1360, 940, scheme)

@@ -71,7 +71,7 @@ var faults = []fault{
 
 // TestFaults runs the installed binary under each of the faults above, with its real intervals. It
 // changes a WebApp every 7 seconds, and measures how long each change takes to reach the
-// Deployment. It prints the table in docs/operate.md. The test measures real time, so it needs
+// Deployment. It prints the table in docs/reference/operate.md. The test measures real time, so it needs
 // sleeps and upper bounds.
 func TestFaults(t *testing.T) {
 	t.Parallel()

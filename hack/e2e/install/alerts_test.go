@@ -55,8 +55,8 @@ func TestAlerts(t *testing.T) {
 	t.Parallel()
 	testRules(t, e2e.ReadFile(t, "testdata/alerts.yaml"))
 	testRules(t, e2e.ReadFile(t, "testdata/informer-alerts.yaml"))
-	if command := extractCommand(t, alertsFile); !strings.Contains(e2e.ReadFile(t, "../../../docs/operate.md"), command) {
-		t.Errorf("docs/operate.md lacks the command %q of %s", command, alertsFile)
+	if command := extractCommand(t, alertsFile); !strings.Contains(e2e.ReadFile(t, "../../../docs/reference/operate.md"), command) {
+		t.Errorf("docs/reference/operate.md lacks the command %q of %s", command, alertsFile)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 func TestArgoCDHealthCheck(t *testing.T) {
 	var settings corev1.ConfigMap
-	if err := yaml.Unmarshal([]byte(e2e.CodeBlock(t, "docs/install.md", "With Argo CD", "yaml")), &settings); err != nil {
+	if err := yaml.Unmarshal([]byte(e2e.CodeBlock(t, "docs/guides/install.md", "With Argo CD", "yaml")), &settings); err != nil {
 		t.Fatal(err)
 	}
 	const notReported = "Progressing: The controller has not reported on the latest spec yet."

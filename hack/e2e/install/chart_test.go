@@ -228,7 +228,7 @@ func TestChartLifecycle(t *testing.T) {
 	helm("install", "steadwatch", chart, chartImage) // adopts the CRDs that were kept
 }
 
-// The runbooks refer to one Helm command in docs/install.md, and name values to add to it. This
+// The runbooks refer to one Helm command in docs/guides/install.md, and name values to add to it. This
 // test runs that command.
 func TestHelmCommandOfTheRunbooks(t *testing.T) {
 	t.Parallel()
@@ -248,8 +248,8 @@ func TestHelmCommandOfTheRunbooks(t *testing.T) {
 	}
 	const installed = `kubectl get -n steadwatch-system deployment/steadwatch role/steadwatch-leases clusterrole/steadwatch \
 		crd/applicationroutes.networking.tejo.dev -o jsonpath='{range .items[*]}{.spec}{.rules}{end}'`
-	_, install, _ := strings.Cut(e2e.CodeBlock(t, "docs/install.md", "With Helm", "sh"), "\n") // without "make image"
-	repair := strings.TrimSpace(e2e.CodeBlock(t, "docs/install.md", "Change or repair the installation", "sh"))
+	_, install, _ := strings.Cut(e2e.CodeBlock(t, "docs/guides/install.md", "With Helm", "sh"), "\n") // without "make image"
+	repair := strings.TrimSpace(e2e.CodeBlock(t, "docs/guides/install.md", "Change or repair the installation", "sh"))
 
 	run("kubectl create namespace team-a; kubectl create namespace team-b")
 	run(strings.TrimSpace(install) + " --set 'namespaces={team-a,team-b}'")
@@ -268,7 +268,7 @@ func TestHelmCommandOfTheRunbooks(t *testing.T) {
 	pages, err := filepath.Glob("../../../docs/runbooks/*.md")
 	f.Must(err)
 	change := repair
-	for _, page := range append(pages, "../../../docs/install.md") {
+	for _, page := range append(pages, "../../../docs/guides/install.md") {
 		for _, value := range regexp.MustCompile("`(--set [^`]+)`").FindAllStringSubmatch(e2e.ReadFile(t, page), -1) {
 			change += " " + value[1]
 		}

@@ -114,7 +114,7 @@ func pull(f *e2e.Fixture, reference, architecture string) v1.Image {
 }
 
 // configureBundle applies the pod's arguments, security context (except for seccomp) and service account to an OCI
-// runtime bundle. It keeps the image's entrypoint. It also keeps the image's user, unless the pod sets a user.
+// runtime bundle. It keeps the image's entrypoint and user.
 func configureBundle(f *e2e.Fixture, bundle, namespace string, pod corev1.PodSpec, flags ...string) {
 	f.Helper()
 	config, err := f.ControlPlane.ServiceAccountConfig(f.Context(), namespace, pod.ServiceAccountName)
@@ -131,8 +131,8 @@ func configureBundle(f *e2e.Fixture, bundle, namespace string, pod corev1.PodSpe
 	f.Must(json.Unmarshal([]byte(e2e.ReadFile(f.T, bundle+"/config.json")), &spec))
 	container := pod.Containers[0]
 	spec.Root.Readonly = *container.SecurityContext.ReadOnlyRootFilesystem
-	if user := container.SecurityContext.RunAsUser; user != nil {
-		spec.Process.User.UID = uint32(*user)
+	if spec.Process.User.UID == 0 {
+		f.Fatal("the image runs as root, so the kubelet would not start it")
 	}
 	spec.Process = &specs.Process{
 		User:            spec.Process.User,

@@ -59,8 +59,8 @@ func TestFlagsAreDocumented(t *testing.T) {
 		t.Fatalf("got no flag in the output of --help, want all:\n%s", help)
 	}
 	for _, flag := range flags {
-		if !strings.Contains(e2e.ReadFile(t, "../../../docs/operate.md"), "-"+flag[1]) {
-			t.Errorf("docs/operate.md does not name --%s", flag[1])
+		if !strings.Contains(e2e.ReadFile(t, "../../../docs/reference/operate.md"), "-"+flag[1]) {
+			t.Errorf("docs/reference/operate.md does not name --%s", flag[1])
 		}
 	}
 }

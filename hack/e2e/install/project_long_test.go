@@ -68,8 +68,8 @@ func TestNewProjectDeploys(t *testing.T) {
 		e2e.Contains(e2e.ToJSON(pod.Containers[0].Ports), `"name":"`+monitor.PodMetricsEndpoints[0].Port+`","containerPort":8080`))
 
 	_, metrics := runContainer(f, "shop-system", pod)
-	kubectl("apply", "-f", dir+"/samples")
-	kubectl("wait", "-f", dir+"/samples", "--for=condition=Ready", "--timeout=2m")
+	kubectl("apply", "-f", dir+"/manifests/samples")
+	kubectl("wait", "-f", dir+"/manifests/samples", "--for=condition=Ready", "--timeout=2m")
 	f.Check("the print columns", e2e.Contains(string(kubectl("get", "websites")), "READY", "Available"))
 	f.WaitForResponse(metrics, "steadwatch_build_info")
 }

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(plane.Main(m))
 }
 
-// permissions grants, in one namespace, the RBAC permissions that docs/migrate.md lists.
+// permissions grants, in one namespace, the RBAC permissions that docs/guides/migrate.md lists.
 const permissions = `
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -1,4 +1,4 @@
-// docs/migrate.md quotes this file, which migrates each kind of operator to the informers. The
+// docs/guides/migrate.md quotes this file, which migrates each kind of operator to the informers. The
 // variables at the start of each function exist so that the quoted lines read as they would in an
 // operator's main function.
 

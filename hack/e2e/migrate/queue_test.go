@@ -26,7 +26,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
-// docs/migrate.md quotes from here to the end of newFairQueue.
+// docs/guides/migrate.md quotes from here to the end of newFairQueue.
 
 type fairQueue struct{ *controller.Queue }
 

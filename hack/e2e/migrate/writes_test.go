@@ -30,7 +30,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
 )
 
-// docs/migrate.md quotes the lines of this file that call ReadYourWrites.
+// docs/guides/migrate.md quotes the lines of this file that call ReadYourWrites.
 
 // newManager returns a controller-runtime manager for one namespace that uses Steadwatch's
 // informers.

@@ -24,19 +24,18 @@ func TestProjectWithKindNamedLikeItsChild(t *testing.T) {
 	lint(t, dir)
 	e2e.Output(t, e2e.Shell(t, dir, "make sweep"))
 
-	t.Log("The project's tests find a reconcile that modifies the cache.")
-	const line = "state, err := c.applyChildren(ctx, object)"
-	replaceInFile(t, dir+"/deployment_controller.go", line, `object.Spec.Image = "other"; `+line)
-	output, _ := e2e.Shell(t, dir, "go test -vet=off -run BecomesReady").CombinedOutput()
-	if err := e2e.Contains(string(output), "ALTERED!", "--- FAIL"); err != nil {
-		t.Error(err)
-	}
-
-	t.Log("The project's tests find a missing permission.")
-	replaceInFile(t, dir+"/manifests/base/roles.yaml", "apiGroups:\n  - apps\n", "apiGroups:\n  - other\n")
-	output, _ = e2e.Shell(t, dir, "go test -vet=off -run BecomesReady").CombinedOutput()
-	if err := e2e.Contains(string(output), "the program lacks a permission"); err != nil {
-		t.Error(err)
+	const apply = "state, err := c.applyChildren(ctx, object)"
+	for _, mistake := range []struct{ file, before, after, want string }{
+		{"pkg/controller/deployment/controller.go", apply, `object.Spec.Image = "other"; ` + apply, "ALTERED!"},
+		{"manifests/base/roles.yaml", "apiGroups:\n  - apps\n", "apiGroups:\n  - other\n", "the program lacks a permission"},
+		{"pkg/controller/deployment/controller.go", "ments\")\n", "mnets\")\n", "no such resource exists: deploymnets"},
+		{"pkg/apis/apps/v1alpha1/register.go", "&Deployment{}, ", "", "add the type to AddToScheme"},
+	} {
+		file := dir + "/" + mistake.file
+		original := e2e.ReadFile(t, file)
+		replaceInFile(t, file, mistake.before, mistake.after)
+		wantFailure(t, dir, "go test -vet=off -run BecomesReady ./cmd/controller", mistake.want)
+		writeFile(t, file, original)
 	}
 }
 
@@ -51,7 +50,7 @@ func TestProjectFromReleasedVersion(t *testing.T) {
 	e2e.Output(t, e2e.Shell(t, parent, `
 		export GOPROXY=file://$PWD/proxy,file://$(go env GOMODCACHE)/cache/download,$(go env GOPROXY) GOSUMDB=off GOMODCACHE=$PWD/cache
 		go run -modcacherw `+module+`/cmd/scaffold@v0.1.0 \
-			-module acme.test/Team/pets/v2 -group pet-shop.acme.io -kind Mouse -plural mice -cluster-scoped pet-shop`))
+			-module acme.test/Team/pets/v2 -group pet-shop.acme.io -version v2 -kind Mouse -plural mice -cluster-scoped pet-shop`))
 	if got := e2e.ReadFile(t, dir+"/go.mod"); !strings.Contains(got, module+" v0.1.0\n") || strings.Contains(got, "replace") {
 		t.Fatalf("got this go.mod, want it to require v0.1.0 without a replace directive:\n%s", got)
 	}

@@ -1,35 +1,115 @@
 package scaffold
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 )
 
-// TestTutorial creates a project and runs its tests. It then makes the changes of docs/embed.md,
-// and runs the project's tests again, together with a test of those changes.
+// TestTutorial creates a project, and follows the tutorial and the guides until the project is
+// uninstalled. No step edits the Makefile.
 func TestTutorial(t *testing.T) {
 	controlplane.Binary(t, "kube-controller-manager")
 	dir := e2e.NewProject(t)
+	writeFile(t, dir+"/../go.work", "go 1.26.0\n\nuse ./steadwatch\n")
 	makeTest(t, dir, "TestWebsiteWaitsForItsPods", "TestWebsiteSampleBecomesReady", "TestWebsiteCRDAcceptsOnlyWhatDecodes")
 
-	_, section, _ := strings.Cut(e2e.ReadFile(t, "../../../docs/embed.md"), "\n## 3. Extend it\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, block := range regexp.MustCompile("(?s)```(diff|sh)\n(.*?)```").FindAllStringSubmatch(section, -1) {
+	follow(t, dir, "tutorials/first-operator.md", "## 3. Add a field")
+	follow(t, dir, "guides/grow-a-project.md", "## Add a kind")
+	writeFile(t, dir+"/cmd/controller/extended_test.go", e2e.ReadFile(t, "testdata/extended_test.go"))
+	makeTest(t, dir, "TestExtendedWebsite", "TestPreviewSampleBecomesReady", "TestZoneSampleBecomesReady")
+
+	t.Run("a failed step changes no file", func(t *testing.T) { testFailedGeneration(t, dir) })
+	t.Run("install and uninstall", func(t *testing.T) { testInstallation(t, dir) })
+}
+
+// follow applies the diffs and runs the commands of a page, from the given heading to its end.
+func follow(t *testing.T, dir, page, heading string) {
+	t.Helper()
+	_, rest, _ := strings.Cut(e2e.ReadFile(t, "../../../docs/"+page), heading)
+	for _, block := range regexp.MustCompile("(?s)```(diff|sh)\n(.*?)```").FindAllStringSubmatch(rest, -1) {
 		if language, code := block[1], block[2]; language == "diff" {
 			applyDiff(t, dir, code)
 		} else {
-			e2e.Output(t, e2e.Shell(t, dir, code))
+			e2e.Output(t, e2e.Shell(t, dir, "export GOWORK=off\n"+code))
 		}
 	}
-	e2e.Output(t, e2e.Shell(t, dir, e2e.CodeBlock(t, "docs/embed.md", "4. Test it", "sh")))
-	writeFile(t, dir+"/extended_test.go", e2e.ReadFile(t, "testdata/extended_test.go"))
-	makeTest(t, dir, "TestExtendedWebsite", "TestPreviewSampleBecomesReady")
+}
+
+func testFailedGeneration(t *testing.T, dir string) {
+	const checksums = "find go.* pkg manifests -type f | sort | xargs cksum"
+	mistake := dir + "/pkg/apis/dns/v1alpha1/mistake.go"
+	defer os.Remove(mistake)
+	for wantCause, declaration := range map[string]string{
+		"undefined: missing": "type A missing",
+		"mistake.go:3":       "// +kubebuilder:validation:MinLength=x\ntype A string", // fails after the code is generated
+	} {
+		writeFile(t, mistake, "package v1alpha1\n\n"+declaration+"\n")
+		before := string(e2e.Output(t, e2e.Shell(t, dir, checksums)))
+
+		wantFailure(t, dir, "make generate", wantCause)
+
+		if diff := cmp.Diff(before, string(e2e.Output(t, e2e.Shell(t, dir, checksums)))); diff != "" {
+			t.Errorf("files (-before +after):\n%s", diff)
+		}
+	}
+}
+
+// testInstallation installs the overlay for one namespace. The cluster's pods are simulated, so the
+// test runs the program itself, with the Deployment's arguments and ServiceAccount.
+// TestNewProjectDeploys covers the image.
+func testInstallation(t *testing.T, dir string) {
+	control := controlplane.ForTest(t, controlplane.Config{Full: true})
+	asAdmin := fmt.Sprintf("export GOWORK=off KUBECONFIG=%q PATH=%q:$PATH OVERLAY=manifests/namespaced\n",
+		control.KubeconfigFile(), filepath.Dir(controlplane.Binary(t, "kubectl")))
+	run := func(script string) string { return string(e2e.Output(t, e2e.Shell(t, dir, asAdmin+script))) }
+
+	run(`go build -o bin/ ./cmd/controller
+		kubectl apply --server-side -k $OVERLAY
+		kubectl wait --for=condition=Established -f manifests/base/crds.yaml
+		kubectl rollout status -n shop-system deployment/shop --timeout=3m
+		kubectl config view --flatten >bin/kubeconfig
+		kubectl config --kubeconfig=bin/kubeconfig set-credentials shop --token=$(kubectl create token -n shop-system shop)
+		kubectl config --kubeconfig=bin/kubeconfig set-context --current --user=shop`)
+	wantFailure(t, dir, asAdmin+"kubectl --kubeconfig=bin/kubeconfig get deployments -n kube-system", "Forbidden")
+	args := run(`kubectl get -n shop-system deployment/shop -o 'jsonpath={.spec.template.spec.containers[0].args[*]}'`) +
+		" --kubeconfig=bin/kubeconfig --leader-election-namespace=shop-system" +
+		" --metrics-bind-address=0 --health-probe-bind-address=0 --debug-bind-address=0"
+	operator := exec.CommandContext(t.Context(), dir+"/bin/controller", strings.Fields(args)...)
+	operator.Dir, operator.Stderr = dir, t.Output()
+	if err := operator.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = operator.Wait() }) // the end of the test kills it
+	run("kubectl apply -f manifests/samples; kubectl wait --for=condition=Ready --timeout=3m -f manifests/samples")
+
+	wantFailure(t, dir, asAdmin+"make undeploy", "Nothing was deleted")
+	run("kubectl get -k $OVERLAY; kubectl get -f manifests/samples")
+	run(e2e.CodeBlock(t, "docs/guides/deploy-an-operator.md", "Uninstall", "sh"))
+	if left := run("kubectl get -k $OVERLAY --ignore-not-found -o name"); left != "namespace/shop-system\n" {
+		t.Errorf("got these objects after uninstalling, want only the namespace:\n%s", left)
+	}
+}
+
+// wantFailure checks that a script fails, and that its output contains each of the given texts.
+func wantFailure(t *testing.T, dir, script string, want ...string) {
+	t.Helper()
+	output, err := e2e.Shell(t, dir, script).CombinedOutput()
+	if err == nil {
+		t.Errorf("%s: got no error, want a failure", script)
+	}
+	if err := e2e.Contains(string(output), want...); err != nil {
+		t.Error(err)
+	}
 }
 
 // makeTest runs the project's "make test", and checks that the named tests were not skipped.

@@ -2,7 +2,7 @@
 
 package sweep
 
-// These tests run the sweep (see docs/sweep.md) on the real binary, with the real garbage collector
+// These tests run the sweep (see docs/tutorials/first-sweep.md) on the real binary, with the real garbage collector
 // and Deployment controller. The gateway is simulated, and accepts everything. invariants_test.go
 // defines the conditions that must hold throughout a run.
 
@@ -248,10 +248,10 @@ func dropFinalizerBeforeDeployment(r *http.Request, next http.RoundTripper) (*ht
 	return next.RoundTrip(r)
 }
 
-// The commands in docs/sweep.md print the report that the page shows. After the fix on that page,
+// The commands in docs/tutorials/first-sweep.md print the report that the page shows. After the fix on that page,
 // they report no findings.
 func TestSweepGuide(t *testing.T) {
-	guide := e2e.ReadFile(t, "../../../docs/sweep.md")
+	guide := e2e.ReadFile(t, "../../../docs/tutorials/first-sweep.md")
 	block := func(language string) string {
 		return regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(guide)[1]
 	}

@@ -57,7 +57,7 @@ spec:
     spec: {nodeSelector: {}, containers: [{name: web, image: "web:1", ports: [{name: http, containerPort: 3000}]}]}`
 )
 
-// recipe is a section of docs/webapp.md with commands that move an application.
+// recipe is a section of docs/guides/move-a-deployment.md with commands that move an application.
 type recipe struct {
 	heading        string
 	file, manifest string // what the commands read
@@ -222,7 +222,7 @@ exec %q --namespace=%s "$@"
 // paste types the commands of a recipe into an interactive shell, which must stay open. It returns what they have printed.
 func (m *move) paste(r recipe) (output string, succeeded bool) {
 	m.Helper()
-	commands := e2e.CodeBlock(m.T, "docs/webapp.md", r.heading, "sh")
+	commands := e2e.CodeBlock(m.T, "docs/guides/move-a-deployment.md", r.heading, "sh")
 	if strings.Contains(commands, "#") {
 		m.Errorf("%s: got a comment, want none, because an interactive zsh takes it for arguments", r.heading)
 	}

@@ -122,7 +122,7 @@ func TestHotfixStaysAlthoughTheWatchHasNotDeliveredThePause(t *testing.T) {
 	f.WaitForCondition("Ready", "True Available")
 	proxy.Add(faultproxy.Rule{URL: "/webapps", Match: faultproxy.IsWatch, Freeze: true})
 
-	command, _, _ := strings.Cut(e2e.CodeBlock(t, "docs/webapp.md", "Pause", "sh"), "\n")
+	command, _, _ := strings.Cut(e2e.CodeBlock(t, "docs/reference/webapp.md", "Pause", "sh"), "\n")
 	e2e.Output(t, f.AsAdmin("sh", "-c", strings.Replace(command, "NAME", "web -n "+f.Namespace, 1)))
 	e2e.Output(t, f.AsAdmin("sh", "-c", "kubectl set image deployment/web app=hotfix -n "+f.Namespace))
 

@@ -1,4 +1,4 @@
-# Alerts for an operator that uses Steadwatch's informers without its manager: see docs/migrate.md.
+# Alerts for an operator that uses Steadwatch's informers without its manager: see docs/guides/migrate.md.
 #   kubectl apply -n NAMESPACE -f manifests/monitoring/informers/prometheusrule.yaml
 # Without prometheus-operator, use the spec as a Prometheus rule file:
 #   sed '1,/^spec:/d; s/^  //' manifests/monitoring/informers/prometheusrule.yaml > steadwatch-informer-rules.yaml

@@ -1,6 +1,6 @@
 // Package applicationroute implements the controller that manages an HTTPRoute for each
 // ApplicationRoute. If the route sets spec.tlsSecret, the controller also manages a ListenerSet.
-// docs/applicationroute.md describes its behavior for users.
+// docs/reference/applicationroute.md describes its behavior for users.
 //
 // Call [New] in the setup function that you pass to a manager, as cmd/controller does:
 //

@@ -233,7 +233,7 @@ func TestHugeForeignObjectsAreCachedSmall(t *testing.T) {
 	}
 }
 
-// docs/webapp.md gives this recipe under "Changing a port".
+// docs/reference/webapp.md gives this recipe under "Changing a port".
 func TestNamingAPortKeepsTheServiceIfItTargetsTheNumber(t *testing.T) {
 	before := newApp(`{template: {spec: {containers: [{ports: [{containerPort: 80, protocol: TCP}]}]}}}`)
 	after := newApp(`{template: {spec: {containers: [{ports: [{containerPort: 80, protocol: TCP, name: http}]}]}},

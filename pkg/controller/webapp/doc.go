@@ -1,5 +1,5 @@
 // Package webapp implements the controller that manages a Deployment and a Service for each WebApp.
-// docs/webapp.md describes its behavior for users.
+// docs/reference/webapp.md describes its behavior for users.
 //
 // Call [New] in the setup function that you pass to a manager, as cmd/controller does:
 //

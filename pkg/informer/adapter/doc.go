@@ -8,7 +8,7 @@
 //   - If the controller creates its informers by hand, you do not need this package. Call
 //     [informer.New] or [informer.NewListerWatcher] instead.
 //
-// docs/migrate.md describes the migration step by step.
+// docs/guides/migrate.md describes the migration step by step.
 //
 // # Files
 //

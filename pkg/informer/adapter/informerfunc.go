@@ -39,8 +39,8 @@ type CacheOptions struct {
 // that its cache uses an [informer.Informer] for every kind.
 //
 // The informers connect to the API server using config. They do not use cache.Options.HTTPClient
-// (see docs/migrate.md). If the cache belongs to a different cluster than config, the function logs
-// an error and falls back to client-go's informer.
+// (see docs/guides/migrate.md). If the cache belongs to a different cluster than config, the
+// function logs an error and falls back to client-go's informer.
 func NewInformerFunc(config *rest.Config, o CacheOptions) func(cache.ListerWatcher, runtime.Object, time.Duration,
 	cache.Indexers) cache.SharedIndexInformer {
 	// Share one Monitor, because the default idle timeout depends on how many of its informers are

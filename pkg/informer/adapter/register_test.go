@@ -119,10 +119,11 @@ func startDeploymentServer(t *testing.T) *rest.Config {
 	return &rest.Config{Host: server.URL}
 }
 
-// This is the recipe of docs/migrate.md for a new leader. The factory's Start only starts goroutines.
+// This is the recipe of docs/guides/migrate.md for a new leader. The factory's Start only starts goroutines.
 func TestNewLeaderWaitsForInformersThatAreStillStarting(t *testing.T) {
 	factory, monitor := informers.NewSharedInformerFactory(nil, 0), &informer.Monitor{}
-	if err := Register(factory, startDeploymentServer(t), &appsv1.Deployment{}, deployments, informer.Options{Monitor: monitor}); err != nil {
+	err := Register(factory, startDeploymentServer(t), &appsv1.Deployment{}, deployments, informer.Options{Monitor: monitor})
+	if err != nil {
 		t.Fatal(err)
 	}
 

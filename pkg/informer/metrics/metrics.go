@@ -4,8 +4,8 @@
 //	monitor := &informer.Monitor{} // pass it to each informer as Options.Monitor
 //	prometheus.MustRegister(metrics.NewCollector(monitor))
 //
-// docs/migrate.md lists the metrics, and manifests/monitoring/informers contains alerts for them.
-// To use a different metrics library, call Monitor.Informers and export the result of
+// docs/guides/migrate.md lists the metrics, and manifests/monitoring/informers contains alerts for
+// them. To use a different metrics library, call Monitor.Informers and export the result of
 // Informer.Status for each informer.
 //
 // # Limits

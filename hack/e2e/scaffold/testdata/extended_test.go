@@ -8,9 +8,12 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+
+	websitecontroller "github.com/acme/shop/pkg/controller/website"
 )
 
 // TestTutorial copies this test into the project, after it has made the changes of the tutorial.
+// It writes the added version v1, whereas the controller watches v1alpha1.
 func TestExtendedWebsite(t *testing.T) {
 	const website = "/apis/shop.acme.io/v1/namespaces/default/websites/a"
 	cluster, process := start(t)
@@ -27,12 +30,12 @@ func TestExtendedWebsite(t *testing.T) {
 
 	must(t, cluster.Apply(t.Context(),
 		[]byte("{apiVersion: shop.acme.io/v1, kind: Website, metadata: {name: a}, spec: {image: a, replicas: 2}}")))
-	process.WaitForReady(websiteResource)
+	process.WaitForReady(websitecontroller.Resource)
 	waitFor("/apis/apps/v1/namespaces/default/deployments/a", `"availableReplicas":2`)
 	waitFor("/api/v1/namespaces/default/services/a", `"port":80`)
 	waitFor(website, `"finalizers":["shop.acme.io/cleanup"]`)
 
-	t.Log("A pod with a volume claim runs, because the tutorial has added static volumes.")
+	t.Log("A pod with a volume claim runs, because the guide has added static volumes.")
 	must(t, cluster.Apply(t.Context(), []byte(`
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -23,7 +23,7 @@
 // previous version without restarting any workload.
 //
 // The sweep only observes the controller's requests to the API server, so the controller can use
-// any library or language. The guide in docs/sweep.md lists the faults and explains what counts as
+// any library or language. docs/reference/sweep.md lists the faults and explains what counts as
 // a finding. The method is based on Sieve (Sun et al., OSDI 2022).
 //
 // # Files
@@ -74,6 +74,6 @@
 // # Limits
 //
 // The sweep replaces only the Kubernetes cluster. If the controller calls other services, such as a
-// cloud API, it really calls them in every run. docs/sweep.md lists the kinds of bugs that a sweep
-// cannot find.
+// cloud API, it really calls them in every run. docs/reference/sweep.md lists the kinds of bugs
+// that a sweep cannot find.
 package sweep

@@ -131,7 +131,7 @@
 //
 // # Limits
 //
-// docs/queue.md lists the loops that these rules miss, and the healthy controllers that they
-// wrongly suspect. If you find another undetected loop, add it to that list instead of extending
-// the rules.
+// docs/reference/queue.md lists the loops that these rules miss, and the healthy controllers that
+// they wrongly suspect. If you find another undetected loop, add it to that list instead of
+// extending the rules.
 package hotloop

@@ -5,8 +5,8 @@
 // moves.
 //
 // The rule compares the two ends of the pipeline, so it does not depend on how the stages between
-// them fail. A finding is only reported, and changes nothing in the queue. docs/operate.md lists
-// what the rule cannot detect.
+// them fail. A finding is only reported, and changes nothing in the queue.
+// docs/reference/operate.md lists what the rule cannot detect.
 package stall
 
 import (

@@ -14,7 +14,7 @@
 // needed.
 //
 // For kinds that are known only at run time, pass [Dynamic] to NewSet and [Unstructured] to Apply.
-// See docs/embed.md for recipes, such as a Secret that is generated once.
+// See docs/guides/children.md for recipes, such as a Secret that is generated once.
 //
 // # Mutually exclusive fields
 //
@@ -90,8 +90,8 @@
 //     can write objects of the children's kind in any namespace can therefore add a child to a
 //     cluster-scoped owner. Check the namespace before you trust a result of List.
 //   - Apply removes only the fields that it has applied. If a child was written with a create or
-//     an update request, its fields stay when they are no longer configured. docs/embed.md shows
-//     how to transfer these fields to Apply.
+//     an update request, its fields stay when they are no longer configured.
+//     docs/guides/children.md shows how to transfer these fields to Apply.
 //   - Only Apply, Create and Prune update an owner reference to a new API version. Keep serving the
 //     old version until one of them has processed every child. Otherwise the garbage collector
 //     never deletes the remaining children.

@@ -25,7 +25,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// docs/embed.md quotes these three functions.
+// docs/guides/children.md quotes these three functions.
 
 func ensurePassword(ctx context.Context, secrets *child.Set[*corev1.Secret], owner metav1.Object, labels map[string]string) error {
 	_, err := secrets.Create(ctx, owner, &corev1.Secret{
