@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic/dynamicinformer"
+	"k8s.io/client-go/metadata/metadatainformer"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -143,6 +144,12 @@ func withMetadataFactory(e environment) (operator, error) {
 	factory, err := adapter.NewMetadataFactory(config, informer.Options{Namespace: namespace, ResyncPeriod: time.Hour, Monitor: monitor})
 	return requestAfterStart(factory, monitor), err
 }
+
+// These checks are here because the library's own tests also run with client-go 0.38.
+var (
+	_ dynamicinformer.DynamicSharedInformerFactory = (*adapter.GenericFactory)(nil)
+	_ metadatainformer.SharedInformerFactory       = (*adapter.GenericFactory)(nil)
+)
 
 // requestAfterStart returns an operator that learns about Foos only when its factory already runs.
 func requestAfterStart(factory dynamicinformer.DynamicSharedInformerFactory, monitor *informer.Monitor) operator {

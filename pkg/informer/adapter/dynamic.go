@@ -11,10 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/client-go/dynamic/dynamicinformer"
 	"k8s.io/client-go/dynamic/dynamiclister"
 	"k8s.io/client-go/informers"
-	"k8s.io/client-go/metadata/metadatainformer"
 	"k8s.io/client-go/metadata/metadatalister"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -26,9 +24,8 @@ import (
 // [informer.Informer] for every resource. The options in o apply to all resources, and take the
 // place of the namespace, the resync period and the tweakListOptions of client-go's constructor.
 //
-// As in client-go, call Start again to run the informers that were requested after the previous
-// call. NewDynamicFactory returns an error if config or o is invalid.
-func NewDynamicFactory(config *rest.Config, o informer.Options) (dynamicinformer.DynamicSharedInformerFactory, error) {
+// NewDynamicFactory returns an error if config or o is invalid.
+func NewDynamicFactory(config *rest.Config, o informer.Options) (*GenericFactory, error) {
 	return newGenericFactory(config, &unstructured.Unstructured{}, o, func(i *informer.Informer) cache.GenericLister {
 		return dynamiclister.NewRuntimeObjectShim(dynamiclister.New(i.GetIndexer(), i.Resource()))
 	})
@@ -36,15 +33,20 @@ func NewDynamicFactory(config *rest.Config, o informer.Options) (dynamicinformer
 
 // NewMetadataFactory is like [NewDynamicFactory], but replaces client-go's metadata factory. Its
 // informers cache objects of the type *metav1.PartialObjectMetadata.
-func NewMetadataFactory(config *rest.Config, o informer.Options) (metadatainformer.SharedInformerFactory, error) {
+func NewMetadataFactory(config *rest.Config, o informer.Options) (*GenericFactory, error) {
 	return newGenericFactory(config, &metav1.PartialObjectMetadata{}, o, func(i *informer.Informer) cache.GenericLister {
 		return metadatalister.NewRuntimeObjectShim(metadatalister.New(i.GetIndexer(), i.Resource()))
 	})
 }
 
-// genericFactory implements the interfaces of client-go's dynamic and metadata factories. Unlike a
-// generated factory, those factories have no method that accepts another informer.
-type genericFactory struct {
+// GenericFactory implements dynamicinformer.DynamicSharedInformerFactory and
+// metadatainformer.SharedInformerFactory of client-go 0.37. Unlike a generated factory, client-go's
+// own implementations have no method that accepts another informer. It is safe for concurrent use.
+//
+// client-go 0.38 adds WaitForCacheSyncWithContext to both interfaces. GenericFactory lacks that
+// method, because its result type does not exist in 0.37. With 0.38, declare your fields and
+// parameters as *GenericFactory, and call WaitForCacheSync.
+type GenericFactory struct {
 	create    createFunc
 	newLister func(*informer.Informer) cache.GenericLister
 	running   sync.WaitGroup
@@ -55,17 +57,18 @@ type genericFactory struct {
 }
 
 func newGenericFactory(config *rest.Config, example informer.Object, o informer.Options,
-	newLister func(*informer.Informer) cache.GenericLister) (*genericFactory, error) {
+	newLister func(*informer.Informer) cache.GenericLister) (*GenericFactory, error) {
 	// Share one Monitor, because the default idle timeout depends on the number of its informers.
 	o.Monitor = cmp.Or(o.Monitor, &informer.Monitor{})
 	create, err := newCreateFunc(config, example, o)
 	if err != nil {
 		return nil, fmt.Errorf("informer factory: %w", err)
 	}
-	return &genericFactory{create: create, newLister: newLister, informers: map[schema.GroupVersionResource]*genericInformer{}}, nil
+	return &GenericFactory{create: create, newLister: newLister, informers: map[schema.GroupVersionResource]*genericInformer{}}, nil
 }
 
-func (f *genericFactory) ForResource(resource schema.GroupVersionResource) informers.GenericInformer {
+// ForResource returns the informer and the lister for a resource. The first call creates them.
+func (f *GenericFactory) ForResource(resource schema.GroupVersionResource) informers.GenericInformer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.informers[resource] == nil {
@@ -78,11 +81,14 @@ func (f *genericFactory) ForResource(resource schema.GroupVersionResource) infor
 	return f.informers[resource]
 }
 
-func (f *genericFactory) Start(stop <-chan struct{}) {
+// Start is like StartWithContext, but the informers run until stop is closed.
+func (f *GenericFactory) Start(stop <-chan struct{}) {
 	f.StartWithContext(wait.ContextForChannel(stop))
 }
 
-func (f *genericFactory) StartWithContext(ctx context.Context) {
+// StartWithContext runs the requested informers in the background until ctx ends. As in client-go,
+// call it again after you request another resource.
+func (f *GenericFactory) StartWithContext(ctx context.Context) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, g := range f.informers {
@@ -95,7 +101,7 @@ func (f *genericFactory) StartWithContext(ctx context.Context) {
 
 // WaitForCacheSync waits for the informers that have started. It does not wait for an optional
 // resource whose CRD is not installed.
-func (f *genericFactory) WaitForCacheSync(stop <-chan struct{}) map[schema.GroupVersionResource]bool {
+func (f *GenericFactory) WaitForCacheSync(stop <-chan struct{}) map[schema.GroupVersionResource]bool {
 	f.mu.Lock()
 	requested := maps.Clone(f.informers)
 	f.mu.Unlock()
@@ -109,7 +115,9 @@ func (f *genericFactory) WaitForCacheSync(stop <-chan struct{}) map[schema.Group
 	return synced
 }
 
-func (f *genericFactory) Shutdown() {
+// Shutdown prevents further informers from starting, and waits until the running informers have
+// stopped. It does not stop them, so end the context that they were started with.
+func (f *GenericFactory) Shutdown() {
 	f.mu.Lock()
 	f.isShutDown = true
 	for _, g := range f.informers {
