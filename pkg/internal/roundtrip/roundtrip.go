@@ -31,6 +31,20 @@ func (b cancelingBody) Close() error {
 	return b.ReadCloser.Close()
 }
 
+// EOFOnError wraps the body of a watch response, and converts every read error to io.EOF. A
+// Reflector resumes the watch after io.EOF, but would relist after another error.
+func EOFOnError(body io.ReadCloser) io.ReadCloser { return watchBody{body} }
+
+type watchBody struct{ io.ReadCloser }
+
+func (b watchBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err != nil {
+		err = io.EOF
+	}
+	return n, err
+}
+
 // ReadBody reads the whole body of response, and returns the response and the body. It replaces
 // response.Body with an in-memory copy, so that the body can be read again.
 func ReadBody(response *http.Response) (*http.Response, []byte, error) {

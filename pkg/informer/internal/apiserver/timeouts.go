@@ -187,15 +187,3 @@ func (b idleBody) Close() error {
 	defer b.idle.cancel()
 	return b.ReadCloser.Close()
 }
-
-// watchBody wraps the body of a watch response, and converts every read error to io.EOF. A
-// Reflector resumes watching after io.EOF, but would relist after another error.
-type watchBody struct{ io.ReadCloser }
-
-func (b watchBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	if err != nil {
-		err = io.EOF
-	}
-	return n, err
-}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 // minWatchDuration is how long a watch without events must stay open to count as working.
@@ -90,7 +91,7 @@ func (c Client) open(ctx context.Context, w *Watch, o metav1.ListOptions) error 
 		return err
 	}
 	isOpen.Store(true)
-	w.body, w.events = body, wire.NewEventReader(watchBody{body})
+	w.body, w.events = body, wire.NewEventReader(roundtrip.EOFOnError(body))
 	c.Connection.openWatches.Add(1)
 	return nil
 }
