@@ -48,9 +48,11 @@ type item struct {
 	enqueuedAt time.Time
 	// batchDue is when the wait of the pending batched events ends. It is zero if there are none.
 	batchDue time.Time
-	// scheduled is the latest retry or requeue. checkDue copies it to elapsed, which start
-	// consumes.
-	scheduled, elapsed *Trigger
+	// scheduled is the trigger of the retry or requeue that was scheduled last.
+	scheduled *Trigger
+	// elapsed is the trigger of a retry or requeue whose delay has ended. It is reset to nil when
+	// the next reconcile starts.
+	elapsed *Trigger
 }
 
 func (i *item) isPending() bool { return i.isDirty || !i.triggers.isEmpty() }
@@ -263,7 +265,7 @@ func (s *scheduler) setOutcome(o Outcome) Outcome {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := s.items[o.Key] // a key that is being processed always has an item
-	o = o.after(ptr.Deref(i.last, Outcome{}))
+	o = o.withFailureCount(ptr.Deref(i.last, Outcome{}))
 	i.last = &o
 	return o
 }

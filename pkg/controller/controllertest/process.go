@@ -144,7 +144,7 @@ func (p *Process) waitFor(what string, check func() error) {
 		}
 		err := check()
 		if err != nil && time.Since(start) > authorizerDelay {
-			p.failIfHopeless(err)
+			p.failIfPermanent(err)
 		}
 		return err
 	})
@@ -153,9 +153,9 @@ func (p *Process) waitFor(what string, check func() error) {
 // unsyncedCache matches the message of /readyz for an informer that has not synced.
 var unsyncedCache = regexp.MustCompile(`the cache of (\S+) has not synced`)
 
-// failIfHopeless fails the test if err shows a mistake that waiting cannot fix. The API server
+// failIfPermanent fails the test if err shows a mistake that waiting cannot fix. The API server
 // checks permissions first, so it reports a misspelled resource as forbidden too.
-func (p *Process) failIfHopeless(err error) {
+func (p *Process) failIfPermanent(err error) {
 	p.t.Helper()
 	if match := unsyncedCache.FindStringSubmatch(err.Error()); match != nil && p.isUnknown(schema.ParseGroupResource(match[1])) {
 		p.t.Fatalf("no such resource exists: %s: check the plural that the program passes to WithResource, or install the CRD", match[1])

@@ -40,8 +40,9 @@ func NewMetadataFactory(config *rest.Config, o informer.Options) (*GenericFactor
 }
 
 // GenericFactory implements dynamicinformer.DynamicSharedInformerFactory and
-// metadatainformer.SharedInformerFactory of client-go 0.37. Unlike a generated factory, client-go's
-// own implementations have no method that accepts another informer. It is safe for concurrent use.
+// metadatainformer.SharedInformerFactory of client-go 0.37. It replaces client-go's own
+// implementations, which cannot be given another informer. A GenericFactory is safe for concurrent
+// use.
 //
 // client-go 0.38 adds WaitForCacheSyncWithContext to both interfaces. GenericFactory lacks that
 // method, because its result type does not exist in 0.37. With 0.38, declare your fields and

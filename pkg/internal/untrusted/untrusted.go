@@ -11,7 +11,7 @@ import (
 // escaped as in a Go string literal. Escape is idempotent.
 func Escape(text string) string { return escapeExcept(text, "") }
 
-// EscapeLines is like Escape, but keeps newlines and tabs, for example those of a stack trace.
+// EscapeLines is like Escape, but keeps newlines and tabs, so that a stack trace stays readable.
 func EscapeLines(text string) string { return escapeExcept(text, "\n\t") }
 
 func escapeExcept(text, kept string) string {

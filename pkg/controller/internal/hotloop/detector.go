@@ -74,7 +74,7 @@ type Detector struct {
 	history history
 	// triggeredBy is the highest eventKind among the events that trigger the next reconcile.
 	triggeredBy eventKind
-	// isUrgent is true if one of those events may not wait.
+	// isUrgent is true if MayWait is false for at least one of those events.
 	isUrgent bool
 	// pendingIterations lists the reconciles for which mayBeIteration returned true, oldest first.
 	// Such a reconcile is counted as an iteration when the event for one of its writes arrives.

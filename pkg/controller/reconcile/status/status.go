@@ -205,8 +205,9 @@ func Set(conditions *[]metav1.Condition, generation int64, s State) {
 	SetWithDependencies(conditions, generation, s, State{})
 }
 
-// SetWithDependencies is like [Set], but also sets DependenciesReady to False unless missing is the
-// zero State. Use it for an object that can lack a dependency while s reports something else.
+// SetWithDependencies is like [Set], but takes a second State that describes the missing
+// dependencies. If that State is not the zero value, DependenciesReady becomes False. Use this
+// function for an object that can lack a dependency while s reports something else.
 func SetWithDependencies(conditions *[]metav1.Condition, generation int64, s, missing State) {
 	if s.lacksDependency {
 		missing = cmp.Or(missing, s)

@@ -93,8 +93,8 @@ func (c *Checker) waitForChanges(ctx context.Context, listed Versions, listVersi
 			passedAt = cmp.Or(passedAt, time.Now())
 			return len(missing) == 0 || time.Since(passedAt) >= passedGracePeriod
 		}
-		// A change can have to wait for the late end of one watch, and then arrive late in the
-		// next.
+		// Allow for the delay twice. One watch can end late, and the next watch can then deliver
+		// the change late.
 		return len(missing) == 0 || time.Since(advancedAt) >= patience+2*c.tracker.Snapshot().lateBy
 	})
 	return len(missing)
