@@ -263,3 +263,22 @@ func TestLagIsALowerBoundAndIsOnlyReported(t *testing.T) {
 		server.wantRequests(listRequest, 1)
 	})
 }
+
+// The last probe before the outage has seen every change, so no change asks for another probe.
+func TestRestoreIsFoundIfTheChangesStopBeforeTheOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, i := startBusyInformer(t, 5000)
+		server.write(change{name: "undone"})
+		advance(40 * time.Second)
+		server.inject(busyFaults{isQuiet: true})
+		advance(20 * time.Second)
+		server.inject(busyFaults{isQuiet: true, rejects: true})
+		advance(7 * time.Second)
+
+		server.restore(int(40*time.Second/changeInterval) + 2)
+		server.inject(busyFaults{})
+		advance(45 * time.Second)
+
+		i.wantObject("undone", notFound)
+	})
+}

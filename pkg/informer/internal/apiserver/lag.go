@@ -23,8 +23,8 @@ type versionHistory struct {
 	samples []sample // oldest first
 	// newest is the resourceVersion of the latest change or sample.
 	newest string
-	// hasChanged is true if a change has arrived since the latest sample.
-	hasChanged bool
+	// wantsSample is set by a change and by requestSample. The next sample clears it.
+	wantsSample bool
 	// restoreHandlers holds the callbacks of Client.RunProbes.
 	restoreHandlers []func()
 }
@@ -33,7 +33,7 @@ type versionHistory struct {
 func (c *Connection) RecordChange(version string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.health, c.history.newest, c.history.hasChanged = healthy(), version, true
+	c.health, c.history.newest, c.history.wantsSample = healthy(), version, true
 }
 
 // MadeBy returns the earliest time at which the change with the given resourceVersion is known to
@@ -50,12 +50,19 @@ func (c *Connection) MadeBy(version string, notBefore time.Time) (_ time.Time, f
 	return time.Time{}, false
 }
 
-// needsSample reports whether a change has arrived since the latest sample. While health checks
-// fail, they take the samples instead.
+// requestSample asks for a sample even if no change arrives.
+func (c *Connection) requestSample() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.history.wantsSample = true
+}
+
+// needsSample reports whether a probe should take a sample. While health checks fail, they take the
+// samples instead.
 func (c *Connection) needsSample() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.history.hasChanged && c.health.failures == 0
+	return c.history.wantsSample && c.health.failures == 0
 }
 
 func (c *Connection) newestVersion() string {
@@ -70,7 +77,7 @@ func (c *Connection) recordSample(version, known string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := &c.history
-	h.hasChanged = false
+	h.wantsSample = false
 	if version == "" {
 		return // the resource has no resourceVersions
 	}

@@ -57,6 +57,11 @@ func (c Client) Watch(ctx context.Context, o metav1.ListOptions, idleTimeout tim
 		w := &Watch{start: time.Now(), timeouts: timeouts, connection: c.Connection, silentConnAtStart: c.Connection.silentConn.Load()}
 		err := c.open(ctx, w, o)
 		if err == nil {
+			if attempt > 1 {
+				// etcd might have been restored during the outage. A probe reveals a restore only
+				// until new writes have reached the old resourceVersion.
+				c.Connection.requestSample()
+			}
 			return w, nil
 		}
 		if apierrors.IsMethodNotSupported(err) {
