@@ -20,6 +20,7 @@ import (
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 	appsclient "k8s.io/client-go/kubernetes/typed/apps/v1"
 	"k8s.io/client-go/util/csaupgrade"
+	"k8s.io/client-go/util/retry"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
@@ -121,13 +122,18 @@ func TestRecipeGeneratesASecretOnce(t *testing.T) {
 		t.Errorf("the Secret has changed (-first +now):\n%s", diff)
 	}
 
-	// The owner is deleted with --cascade=orphan, and is created again.
+	// The owner is deleted with --cascade=orphan, and is created again. The successor must exist on
+	// the API server, or the garbage collector deletes the Secret as soon as it is adopted.
 	orphan := first.DeepCopy()
 	orphan.OwnerReferences = nil
 	if _, err := f.kube.CoreV1().Secrets(orphan.Namespace).Update(ctx, orphan, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	successor := &metav1.ObjectMeta{Namespace: f.owner.Namespace, Name: f.owner.Name, UID: "successor", CreationTimestamp: metav1.Now()}
+	accounts := f.kube.CoreV1().ServiceAccounts(f.owner.Namespace)
+	mustSucceed(t, accounts.Delete(ctx, f.owner.Name, metav1.DeleteOptions{}))
+	successor := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: f.owner.Name}}
+	successor, err := accounts.Create(ctx, successor, metav1.CreateOptions{})
+	mustSucceed(t, err)
 	if err := ensurePassword(ctx, set, successor, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -142,9 +148,8 @@ func TestRecipeReplacesAJob(t *testing.T) {
 	cached := shared.Namespaced[*batchv1.Job](f.cached.Scope(), f.resource, shared.Options{})
 	set := child.NewSetOn(ownerKind, noOwners(), cached, f.kube.BatchV1().Jobs, fieldManager)
 	for _, image := range []string{"one", "one", "two"} {
-		if err := ensureMigration(ctx, set, f.owner, image); err != nil {
-			t.Fatal(err)
-		}
+		// The Job controller's status updates can cause a conflict, which a queue would retry.
+		mustSucceed(t, retry.RetryOnConflict(retry.DefaultRetry, func() error { return ensureMigration(ctx, set, f.owner, image) }))
 		jobs, err := f.kube.BatchV1().Jobs(f.owner.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			t.Fatal(err)
