@@ -13,6 +13,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
 // TestTutorial creates a project, and follows the tutorial and the guides until the project is
@@ -75,7 +76,6 @@ func testInstallation(t *testing.T, dir string) {
 
 	run(`go build -o bin/ ./cmd/controller
 		kubectl apply --server-side -k $OVERLAY
-		kubectl wait --for=condition=Established -f manifests/base/crds.yaml
 		kubectl rollout status -n shop-system deployment/shop --timeout=3m
 		kubectl config view --flatten >bin/kubeconfig
 		kubectl config --kubeconfig=bin/kubeconfig set-credentials shop --token=$(kubectl create token -n shop-system shop)
@@ -90,6 +90,9 @@ func testInstallation(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = operator.Wait() }) // the end of the test kills it
+	poll.Eventually(t, "the CRDs to be served", func() error {
+		return e2e.Shell(t, dir, asAdmin+"kubectl get --ignore-not-found -f manifests/samples").Run()
+	})
 	run("kubectl apply -f manifests/samples; kubectl wait --for=condition=Ready --timeout=3m -f manifests/samples")
 
 	wantFailure(t, dir, asAdmin+"make undeploy", "Nothing was deleted")
