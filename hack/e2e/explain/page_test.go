@@ -43,8 +43,11 @@ func TestPage(t *testing.T) {
 	// The dot of a change is on the page only for a moment, which polling could miss.
 	b.eval(`new MutationObserver(() => { window.sawChange ||= document.querySelector('.dot.here') != null })
 		.observe(document.body, {subtree: true, childList: true, attributes: true})`)
-	rollOutAnew(f, "prod/payments")
-	b.until("the change to be on its way", "window.sawChange")
+	// The page skips the changes that happen while the browser is stalled, so keep making changes.
+	poll.Eventually(t, "a change to be on its way", func() error {
+		rollOutAnew(f, "prod/payments")
+		return e2e.Equal(b.eval("window.sawChange"), "true")
+	})
 	b.until("the worker time of a namespace and of a key",
 		`/\w+\s+\d+ %/.test(document.querySelector('#namespaces').innerText) && document.querySelector('#keys a').hash.includes('/')`)
 
@@ -67,7 +70,7 @@ func TestPage(t *testing.T) {
 			b.show(1360, 940, scheme)
 			rollOutAnew(f, "prod/payments", "prod/ledger", "prod/accounts", "shop/search", "shop/checkout")
 			b.until("much to be on its way", "document.querySelectorAll('.dot').length > 3")
-			b.picture("../../../docs/page-" + scheme + ".png")
+			b.picture("../../../docs/images/page-" + scheme + ".png")
 		}
 	}
 	b.show(390, 844, "light")
