@@ -73,7 +73,7 @@ func StartProgram(t testing.TB, binary string, env []string, flags ...string) *P
 	command := exec.Command(binary, flags...)
 	// The make targets tune the garbage collector for the control plane. The controller is tested
 	// with Go's defaults, unless env overrides them.
-	command.Env = slices.Concat(os.Environ(), []string{"GOGC=100", "GOMEMLIMIT=off"}, env)
+	command.Env = slices.Concat(os.Environ(), []string{"GOGC=100", "GOMEMLIMIT="}, env)
 	command.Stderr, command.SysProcAttr = log, controlplane.ChildAttributes()
 	if err := command.Start(); err != nil {
 		t.Fatal(err)

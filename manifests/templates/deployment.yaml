@@ -71,7 +71,7 @@ spec:
         - {{ . | quote }}
         {{- end }}
         env:
-        - name: GOMEMLIMIT # collects garbage sooner when memory gets short
+        - name: MEMORY_LIMIT # the controller collects garbage before it reaches this limit
           valueFrom:
             resourceFieldRef:
               resource: limits.memory

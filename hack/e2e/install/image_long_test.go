@@ -143,7 +143,7 @@ func configureBundle(f *e2e.Fixture, bundle, namespace string, pod corev1.PodSpe
 		Env: []string{
 			"KUBERNETES_SERVICE_HOST=" + server.Hostname(),
 			"KUBERNETES_SERVICE_PORT=" + server.Port(),
-			fmt.Sprint("GOMEMLIMIT=", container.Resources.Limits.Memory().Value()),
+			fmt.Sprint("MEMORY_LIMIT=", container.Resources.Limits.Memory().Value()),
 		},
 	}
 	spec.Mounts = []specs.Mount{

@@ -115,7 +115,7 @@ func TestLargestPodsFitTheMemoryLimit(t *testing.T) {
 }
 
 // A tenant can create a Deployment that looks like the child of a small WebApp. Its selector and its
-// port make every apply fail. The controller runs with the flag that SECURITY.md recommends.
+// port make every apply fail. The flag gives the tenant all five workers, as two namespaces would.
 func TestForgedDeploymentsFitTheMemoryLimit(t *testing.T) {
 	for name, inflate := range map[string]func(*appsv1.Deployment){
 		"volume sources": func(d *appsv1.Deployment) {
@@ -132,7 +132,7 @@ func TestForgedDeploymentsFitTheMemoryLimit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{CRDs: []string{"../../../manifests/crd"}}))
-			names := []string{"a", "b", "c", "d"}
+			names := []string{"a", "b", "c", "d", "e"}
 			for _, name := range names {
 				f.ApplyWebApp(name, "", "")
 				app, err := f.WebApps.Get(t.Context(), name, metav1.GetOptions{})
@@ -147,12 +147,12 @@ func TestForgedDeploymentsFitTheMemoryLimit(t *testing.T) {
 				f.Must(err)
 			}
 
-			checkPeakRSS(f, 384, func(p *e2e.Process, _ string) {
+			checkPeakRSS(f, 480, func(p *e2e.Process, _ string) {
 				for _, name := range names {
 					awaitCondition(f, name, "False Invalid")
 					f.WaitForResponse("http://"+p.DebugAddress+"/debug/explain?kind=webapp&key="+f.Namespace+"/"+name, "failing for")
 				}
-			}, "--workers-per-namespace=1")
+			}, "--workers-per-namespace=5")
 		})
 	}
 }
@@ -170,7 +170,7 @@ func awaitCondition(f *e2e.Fixture, name, want string) {
 // checkPeakRSS runs the controller until exercise has returned, and checks its peak RSS.
 // It repeats that after a restart. Each call of exercise gets a new image to roll out.
 func checkPeakRSS(f *e2e.Fixture, limitMiB int, exercise func(p *e2e.Process, image string), flags ...string) {
-	f.Env = []string{"GOMEMLIMIT=512MiB"} // as in the Deployment
+	f.Env = []string{fmt.Sprint("MEMORY_LIMIT=", 512<<20)} // as in the Deployment
 	for _, process := range []string{"first", "restarted"} {
 		p := f.RunBinary(f.ControlPlane.KubeconfigFile(), append(flags, "--leader-elect=false", "--watch-canary-interval=0")...)
 		exercise(p, "web:"+process)

@@ -35,7 +35,7 @@ spec:
         args:
         - --shutdown-timeout=30s # terminationGracePeriodSeconds also leaves time to release the Lease
         env:
-        - name: GOMEMLIMIT # collects garbage sooner when memory gets short
+        - name: MEMORY_LIMIT # the controller collects garbage before it reaches this limit
           valueFrom:
             resourceFieldRef:
               resource: limits.memory
