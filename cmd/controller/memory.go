@@ -16,8 +16,8 @@ const softLimitShare = 0.75
 // It reads the container's limit, in bytes, from the environment variable MEMORY_LIMIT. It does
 // nothing if that variable is unset, or if the user has set GOMEMLIMIT.
 //
-// The manifests cannot set GOMEMLIMIT themselves, because the downward API provides only the whole
-// limit.
+// The manifests do not set GOMEMLIMIT, because the downward API cannot provide a percentage of the
+// container's limit.
 func setSoftMemoryLimit() error {
 	value := os.Getenv("MEMORY_LIMIT")
 	if value == "" || os.Getenv("GOMEMLIMIT") != "" {

@@ -115,7 +115,8 @@ func TestLargestPodsFitTheMemoryLimit(t *testing.T) {
 }
 
 // A tenant can create a Deployment that looks like the child of a small WebApp. Its selector and its
-// port make every apply fail. The flag gives the tenant all five workers, as two namespaces would.
+// port make every apply fail. The test raises --workers-per-namespace, because a tenant with two
+// namespaces can occupy all five workers.
 func TestForgedDeploymentsFitTheMemoryLimit(t *testing.T) {
 	for name, inflate := range map[string]func(*appsv1.Deployment){
 		"volume sources": func(d *appsv1.Deployment) {
