@@ -209,6 +209,21 @@ func TestOwnWriteThatWasDeletedIsNotConfirmed(t *testing.T) {
 	})
 }
 
+// A read has found no object at version 14. The store agrees, although it will reach that version
+// only with the next bookmark.
+func TestAbsentObjectIsConfirmedWithoutARelist(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, firstThen(widgetList(10), widgetList(14)))
+		i := startWidgetInformer(t, server.config(), Options{})
+		i.assumed.AddAbsent("n/a", "14")
+
+		i.Confirm()
+		synctest.Wait()
+		i.wantConfirmed(true)
+		server.wantRequests(listRequest, 1)
+	})
+}
+
 func TestConfirmationEndsTheBackoffOfAnOutage(t *testing.T) {
 	for name, live := range map[string]string{
 		"the cache is behind": widgetList(14, widget("a", "u", 11, validSpec)),

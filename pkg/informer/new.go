@@ -140,7 +140,7 @@ func newInformer(source *listWatch, config *rest.Config, o Options) *Informer {
 		Delivered:        func() staleness.Versions { return staleness.VersionsOf(source.delivered.list()) },
 		ReflectorVersion: i.LastSyncResourceVersion,
 		HasSynced:        i.HasSynced,
-		HasAllWrites:     i.assumed.IsEmpty,
+		HasAllWrites:     i.assumed.MatchesStore,
 	}
 	i.checker = staleness.NewChecker(examined, source.tracker, source.listIdentities, o.ConsistencyCheckInterval)
 	return i
