@@ -136,11 +136,12 @@ func newInformer(source *listWatch, config *rest.Config, o Options) *Informer {
 	top.ListWatch = &cache.ListWatch{ListWithContextFunc: wrapped.ListWithContext, WatchFuncWithContext: wrapped.WatchWithContext}
 
 	examined := staleness.Cache{
-		Store:            i.store,
-		Delivered:        func() staleness.Versions { return staleness.VersionsOf(source.delivered.list()) },
-		ReflectorVersion: i.LastSyncResourceVersion,
-		HasSynced:        i.HasSynced,
-		HasAllWrites:     i.assumed.MatchesStore,
+		Store:             i.store,
+		Delivered:         func() staleness.Versions { return staleness.VersionsOf(source.delivered.list()) },
+		ReflectorVersion:  i.LastSyncResourceVersion,
+		HasSynced:         i.HasSynced,
+		ListersMatchStore: i.assumed.MatchesStore,
+		AssumedVersion:    i.assumed.NewestVersion,
 	}
 	i.checker = staleness.NewChecker(examined, source.tracker, source.listIdentities, o.ConsistencyCheckInterval)
 	return i

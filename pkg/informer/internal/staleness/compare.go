@@ -36,7 +36,7 @@ var (
 // event reaches it despite being stale.
 func (c *Checker) compare(ctx context.Context, patience time.Duration) (listVersion string, _ error) {
 	defer c.tracker.trackDeletions()()
-	before, startVersion := c.tracker.Snapshot(), c.position()
+	before, storeVersion, assumedVersion := c.tracker.Snapshot(), c.position(), c.cache.AssumedVersion()
 	list, err := c.list(ctx, len(c.cache.Store.ListKeys()))
 	switch {
 	case err != nil:
@@ -44,7 +44,7 @@ func (c *Checker) compare(ctx context.Context, patience time.Duration) (listVers
 	case list.ResourceVersion == "":
 		// The resource is computed for each request, as in metrics.k8s.io.
 		return "", errInconclusive
-	case revision.IsOlder(list.ResourceVersion, startVersion):
+	case revision.IsOlder(list.ResourceVersion, storeVersion), revision.IsOlder(list.ResourceVersion, assumedVersion):
 		return "", fmt.Errorf("%w: it is newer, so etcd was restored", errStale)
 	}
 

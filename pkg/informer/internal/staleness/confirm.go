@@ -73,7 +73,7 @@ func (c *Checker) confirm(ctx context.Context) bool {
 	isSettled := func() bool {
 		// After a failed request, the cache can match the list while the Reflector is still in
 		// backoff. Only a relist ends that backoff.
-		return c.cache.HasAllWrites() && c.tracker.Snapshot().RequestErr == nil
+		return c.cache.ListersMatchStore() && c.tracker.Snapshot().RequestErr == nil
 	}
 	briefly, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
