@@ -48,6 +48,7 @@ var churnFaults = map[string]churnFault{
 	"none":    {title: "no fault"},
 	"check":   {title: "one consistency check", checks: 1},
 	"late":    {title: "watches are 15 s late, and one check", watchDelay: 15 * time.Second, checks: 1},
+	"later":   {title: "watches are 45 s late", watchDelay: 45 * time.Second},
 	"narrow":  {title: "the changes use 63 % of the link, and one check", linkLoad: 0.63, checks: 1},
 	"slow":    {title: "the link is 12 % too slow", linkLoad: 1 / 0.88},
 	"confirm": {title: "ten confirmations", confirmations: 10},

@@ -56,7 +56,7 @@ var (
 	objects      = flag.Int("objects", 20000, "informer, churn: number of Pods, and of custom resources")
 	changeRate   = flag.Float64("rate", 100, "churn: changes per second")
 	churnFor     = flag.Duration("churn", 8*time.Minute, "churn: how long the Pods change")
-	faults       = flag.String("faults", "none,check,late,narrow,slow,confirm,429", "churn: the faults, which all run at the same time")
+	faults       = flag.String("faults", "none,check,late,later,narrow,slow,confirm,429", "churn: the faults, which all run at once")
 	shardSize    = flag.Int("shard-size", 120, "shards: number of objects in each of the three shards")
 
 	ctx = context.Background()

@@ -1,6 +1,7 @@
 package informer
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,7 +42,6 @@ func forBothEntryPoints(t *testing.T, test func(t *testing.T, server *busyServer
 					t.Fatalf("got %s after %v, want %s", got, limit, want)
 				}
 			})
-			server.wantRequests(listRequest, 1)
 		})
 	}
 }
@@ -54,6 +54,7 @@ func TestBusyWatchOutlastsAnOverload(t *testing.T) {
 			wantChangeWithin(time.Second)
 		}
 		server.wantRequests(watchRequest, 2)
+		server.wantRequests(listRequest, 1)
 	})
 }
 
@@ -63,6 +64,7 @@ func TestQuietWatchResumesAfterAnOverload(t *testing.T) {
 		advance(3 * time.Minute)
 		server.inject(busyFaults{isQuiet: true})
 		wantChangeWithin(maxRetryDelay + time.Second)
+		server.wantRequests(listRequest, 1)
 	})
 }
 
@@ -76,12 +78,71 @@ func TestLateWatchCausesNoRelist(t *testing.T) {
 				for range 20 {
 					wantChangeWithin(47 * time.Second)
 				}
+				server.wantRequests(listRequest, 1)
 				if got := len(server.connections()); got > 2 {
 					t.Errorf("got %d connections, want at most one new connection when the delay starts", got)
 				}
 			})
 		})
 	}
+}
+
+// At first, such watches cannot be told from silent ones, so relists keep the cache up to date.
+func TestRelistsEndIfAllWatchesSuddenlyBecomeVeryLate(t *testing.T) {
+	for _, test := range []struct {
+		faults      busyFaults
+		mostRelists int
+	}{
+		{busyFaults{watchDelay: 30 * time.Second}, 2},
+		{busyFaults{watchDelay: 30 * time.Second, isQuiet: true}, 2},
+		{busyFaults{watchDelay: time.Minute}, 3},
+		{busyFaults{watchDelay: 2 * time.Minute, isQuiet: true}, 5},
+	} {
+		t.Run(fmt.Sprint(test.faults.watchDelay, ", quiet: ", test.faults.isQuiet), func(t *testing.T) {
+			forBothEntryPoints(t, func(t *testing.T, server *busyServer, wantChangeWithin func(time.Duration)) {
+				server.inject(busyFaults{isQuiet: test.faults.isQuiet})
+				advance(time.Minute)
+				server.inject(test.faults)
+				for start := time.Now(); time.Since(start) < 12*time.Minute; {
+					wantChangeWithin(2*test.faults.watchDelay + idleTimeout)
+				}
+				if got := len(server.received(listRequest)) - 1; got > test.mostRelists {
+					t.Errorf("got %d relists, want at most %d", got, test.mostRelists)
+				}
+			})
+		})
+	}
+}
+
+func TestVaryingDelayCausesNoRelist(t *testing.T) {
+	forBothEntryPoints(t, func(_ *testing.T, server *busyServer, _ func(time.Duration)) {
+		server.inject(busyFaults{isQuiet: true, watchDelay: 40 * time.Second})
+		server.write(change{name: "a"}) // this server sends no bookmarks to measure the delay with
+		advance(5 * time.Minute)
+		lists := len(server.received(listRequest))
+
+		for range 3 {
+			for _, delay := range []time.Duration{50 * time.Second, 40 * time.Second} {
+				server.inject(busyFaults{isQuiet: true, watchDelay: delay})
+				advance(2 * time.Minute)
+			}
+		}
+		server.wantRequests(listRequest, lists)
+	})
+}
+
+func TestEarlierDelayDoesNotSlowTheRecoveryFromSilence(t *testing.T) {
+	forBothEntryPoints(t, func(_ *testing.T, server *busyServer, wantChangeWithin func(time.Duration)) {
+		server.inject(busyFaults{watchDelay: time.Minute})
+		advance(5 * time.Minute)
+		server.inject(busyFaults{isQuiet: true})
+		advance(2 * time.Minute) // watches end on time again
+
+		server.inject(busyFaults{frozenAt: time.Now().Add(time.Hour)})
+		for range 5 {
+			wantChangeWithin(55 * time.Second)
+		}
+	})
 }
 
 func TestBusyWatchThatStops(t *testing.T) {
@@ -204,6 +265,7 @@ func TestVeryLateWatchSurvivesItsRenewal(t *testing.T) {
 		}
 		wantChangeWithin(time.Minute)
 		server.wantRequests(watchRequest, 3)
+		server.wantRequests(listRequest, 1)
 	})
 }
 

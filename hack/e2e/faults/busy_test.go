@@ -81,6 +81,31 @@ func TestBusyWatch(t *testing.T) {
 	}
 }
 
+// At first, such watches cannot be told from silent ones, so the informer relists a few times.
+func TestVeryLateWatches(t *testing.T) {
+	t.Parallel()
+	const delay = 35 * time.Second
+	for name, isQuiet := range map[string]bool{"busy": false, "quiet": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startBusyCache(t, e2e.SharedControlPlane(t))
+			if isQuiet {
+				c.stopChanges()
+				time.Sleep(time.Second)
+			}
+			c.proxy.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Lag: delay})
+			time.Sleep(3 * time.Minute)
+			relists := c.informer.Status().ForcedRelists
+			t.Log(relists, "relists before the delay was known")
+
+			for start := time.Now(); time.Since(start) < 90*time.Second; {
+				c.wantChangeWithin(2*delay + 10*time.Second)
+			}
+			c.Check("relists", e2e.Equal(c.informer.Status().ForcedRelists, relists))
+		})
+	}
+}
+
 func TestRestoreUnderABusyCache(t *testing.T) {
 	t.Parallel()
 	c := startBusyCache(t, controlplane.ForTest(t, controlplane.Config{}))

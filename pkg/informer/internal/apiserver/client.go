@@ -13,6 +13,7 @@
 //     next request opens a new connection.
 //   - A busy watch stays open. Any other healthy watch ends before its idle timeout. See
 //     timeouts.go.
+//   - [Client.MeasureDelay] tells watches that are up to 2 minutes late from silent watches.
 //   - A probe never closes a connection on which a list or a change is arriving.
 //   - [Client.RunProbes] detects an API server that can no longer reach etcd, and closes the HTTP/2
 //     connection to it within 95 seconds. If the new connection has the same problem,
@@ -25,7 +26,8 @@
 // connection that it uses.
 //
 // If the rest.Config sets Transport, connections are shared with other clients. Closing a
-// connection then also fails the requests that those clients have in flight on it.
+// connection then also fails the requests that those clients have in flight on it. It also
+// ends the watch of [Client.MeasureDelay], so very late watches continue to look silent.
 package apiserver
 
 import (

@@ -38,6 +38,11 @@ type Connection struct {
 	// probeLock is a channel used as a mutex. The Client that holds it sends the next probe.
 	probeLock chan struct{}
 
+	// The following fields belong to Client.MeasureDelay. connectAgain repeats the call to Connect.
+	connectAgain     func() (*Connection, error)
+	isMeasuringDelay atomic.Bool
+	measuredDelay    atomic.Pointer[delayMeasurement]
+
 	mu      sync.Mutex
 	health  health
 	history versionHistory
@@ -47,6 +52,7 @@ type Connection struct {
 // Connection uses its own TCP connections, unless config.Transport is set. In that case they are
 // shared with the other users of the Transport.
 func Connect(config *rest.Config, version schema.GroupVersion) (*Connection, error) {
+	original := rest.CopyConfig(config)
 	config = rest.CopyConfig(config)
 	config.GroupVersion = &version
 	config.APIPath = dynamic.LegacyAPIPathResolverFunc(version.WithKind(""))
@@ -62,6 +68,7 @@ func Connect(config *rest.Config, version schema.GroupVersion) (*Connection, err
 		return nil, err
 	}
 	c.rest = client
+	c.connectAgain = func() (*Connection, error) { return Connect(original, version) }
 	c.recordProgress() // schedules the first probe
 	return c, nil
 }

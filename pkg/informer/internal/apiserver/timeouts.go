@@ -27,7 +27,7 @@ import (
 // A quiet watch proves that it works by ending on time, and a busy watch proves it by delivering
 // changes. If a busy watch pauses, either it is broken or the changes have ended. A brief watch
 // finds out which, within the rest of the idle timeout. If watches are known to be late, the client
-// also allows for that delay.
+// also allows for that delay. See also delay.go.
 
 const (
 	// minIdleTimeout is the shortest idle timeout that allows a watch to last minWatchDuration. It
@@ -41,7 +41,7 @@ const (
 	briefWatchTimeout     = 3 * time.Second
 	idleTimeoutAfterPause = 5 * time.Second
 
-	// maxLateness limits how much longer the client waits for a watch that is known to be late.
+	// maxLateness is the longest delay of a watch that the client adapts to.
 	maxLateness = 2 * time.Minute
 
 	// busyWatchTimeout is the API server's own default for a watch. Jitter can double it.
@@ -70,7 +70,8 @@ const (
 // Result describes a watch that has ended. The zero value describes a quiet watch that worked.
 type Result struct {
 	Outcome Outcome
-	// LateBy is how long after its server-side timeout a watch last ended, in whole seconds.
+	// LateBy is how long after its server-side timeout a watch last ended, in whole seconds. It is
+	// 0 after a silent watch, unless the caller sets it from Connection.DelayMeasuredAfter.
 	LateBy time.Duration
 
 	wasBusy bool
@@ -94,20 +95,22 @@ func timeoutsAfter(previous Result, idleTimeout time.Duration) watchTimeouts {
 	}
 	regular := regularTimeout(idleTimeout)
 	brief, lateBy := min(briefWatchTimeout, regular), previous.LateBy
+	// A delay varies, and a watch that is expected to end leaves only 2 seconds to spare.
+	allowance := (lateBy * 3 / 2).Truncate(time.Second)
 	switch {
 	case previous.Outcome == Paused:
-		return watchTimeouts{server: brief, idle: idleTimeoutAfterPause + lateBy}
+		return watchTimeouts{server: brief, idle: idleTimeoutAfterPause + allowance}
 	case previous.Outcome == Silent:
 		// The watch might only have been late. A brief watch can be much later and still end in
 		// time.
-		return watchTimeouts{server: brief, idle: idleTimeout}
+		return watchTimeouts{server: brief, idle: idleTimeout + lateBy}
 	case previous.wasBusy && idleTimeout >= 2*idleTimeoutAfterPause:
 		long := max(wait.Jitter(busyWatchTimeout, 1), regular)
 		return watchTimeouts{server: long, idle: idleTimeout - idleTimeoutAfterPause, extra: lateBy}
 	}
 	// End a late watch sooner. If that is not enough, wait longer for its end.
-	sooner := min(lateBy, regular-brief)
-	return watchTimeouts{server: regular - sooner, idle: idleTimeout + lateBy - sooner}
+	sooner := min(allowance, regular-brief)
+	return watchTimeouts{server: regular - sooner, idle: idleTimeout + allowance - sooner}
 }
 
 // regularTimeout returns a server-side timeout in whole seconds that is slightly shorter than

@@ -54,7 +54,7 @@ func (c *Checker) compare(ctx context.Context, patience time.Duration) (listVers
 		return "", ctx.Err()
 	case missing == 0:
 		return list.ResourceVersion, nil
-	case s.isListPending || s.completedList != before.completedList:
+	case s.IsListPending || s.completedList != before.completedList:
 		return "", errInconclusive // a relist does not report its deletions
 	case apierrors.IsTooManyRequests(s.RequestErr), s.FailedWatches > 0:
 		return "", errInconclusive // the next watch can still deliver the changes
