@@ -126,3 +126,22 @@ func TestManager(t *testing.T) {
 		}
 	}
 }
+
+// The queue calls Manager while it is locked, and the API server accepts an object with more than 25,000 field managers.
+// This test uses a million, so that it needs no stopwatch: a quadratic search runs into the timeout of go test.
+func TestManagerTakesLinearTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compares a million field managers")
+	}
+	entries := make([]metav1.ManagedFieldsEntry, 1_000_000)
+	for n := range entries {
+		entries[n].Manager = fmt.Sprintf("%064d", n)
+	}
+	last := len(entries) - 1
+
+	got := Manager(&metav1.ObjectMeta{ManagedFields: entries[:last]}, &metav1.ObjectMeta{ManagedFields: entries})
+
+	if want := entries[last].Manager; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
