@@ -2,6 +2,7 @@ package child
 
 import (
 	"context"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -14,12 +15,8 @@ import (
 // managedFields of live. A dry run of an apply always uses the stored managedFields, so dryRun
 // sends a strategic merge patch with the same effect.
 func (s *Set[T]) dryRun(ctx context.Context, patch *unstructured.Unstructured, live T) error {
-	owned := ownership{ours: s.ourFields(live), theirs: fieldpath.NewSet()}
-	for _, entry := range live.GetManagedFields() {
-		if !s.isOurs(entry) {
-			owned.theirs = owned.theirs.Union(s.fieldsOf(entry))
-		}
-	}
+	theirEntries := slices.DeleteFunc(slices.Clone(live.GetManagedFields()), s.isOurs)
+	owned := ownership{ours: s.ourFields(live), theirs: s.allFields(theirEntries)}
 	patch = patch.DeepCopy()
 	structPair{configured: patch.Object, live: contentOf(live)}.walk(owned.addRemovals)
 	data, _ := json.Marshal(patch.Object) // cannot fail: it was decoded from JSON

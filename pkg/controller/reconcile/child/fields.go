@@ -27,7 +27,7 @@ func (s *Set[T]) missingFields(owned *fieldpath.Set, desired *unstructured.Unstr
 		return nil
 	}
 	var missing []fieldpath.Path
-	leaves := s.allFields(current).Leaves()
+	leaves := s.allFields(current.GetManagedFields()).Leaves()
 	for _, field := range candidates {
 		if !hasNothingToOwn(field.value, field.path, leaves) {
 			missing = append(missing, field.path)
@@ -164,13 +164,18 @@ func (s *Set[T]) ourFields(child T) *fieldpath.Set {
 	return fieldpath.NewSet()
 }
 
-// allFields returns the fields of child that any field manager owns.
-func (s *Set[T]) allFields(child T) *fieldpath.Set {
-	fields := fieldpath.NewSet()
-	for _, entry := range child.GetManagedFields() {
-		fields = fields.Union(s.fieldsOf(entry))
+// allFields returns the fields that any of the given managedFields entries owns. The result must
+// not be modified.
+func (s *Set[T]) allFields(entries []metav1.ManagedFieldsEntry) *fieldpath.Set {
+	switch len(entries) {
+	case 0:
+		return fieldpath.NewSet()
+	case 1:
+		return s.fieldsOf(entries[0])
 	}
-	return fields
+	// Union copies both sets. Adding thousands of entries one by one would take quadratic time.
+	half := len(entries) / 2
+	return s.allFields(entries[:half]).Union(s.allFields(entries[half:]))
 }
 
 // fieldsOf returns the set of fields in the given managedFields entry. It caches recently parsed

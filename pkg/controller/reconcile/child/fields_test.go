@@ -1,6 +1,8 @@
 package child_test
 
 import (
+	"fmt"
+	"runtime"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -144,5 +146,28 @@ func TestOnlyTheSetsOwnApplyCountsAsOwnership(t *testing.T) {
 
 			server.expectScriptDone(t)
 		})
+	}
+}
+
+// Whoever can write a child chooses the number of its field managers.
+func TestApplyAllocatesInProportionToTheFieldManagers(t *testing.T) {
+	allocatedBytes := func(managers int) uint64 {
+		var entries []metav1.ManagedFieldsEntry
+		for n := range managers {
+			entries = append(entries, theirs(fmt.Sprintf(`{f:data: {f:key-%d: {}}}`, n)))
+		}
+		set, _ := newSet(t, []call{{request: applyVersion7}}, newChild(t, settings, managedBy(entries...)))
+
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if _, err := set.Apply(t.Context(), newOwner(), parse(t, settings)); err != nil {
+			t.Fatal(err)
+		}
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+
+	if few, many := allocatedBytes(500), allocatedBytes(5000); many > 20*few {
+		t.Errorf("got %d bytes for 500 field managers and %d for 5,000, want at most 20 times as many", few, many)
 	}
 }
