@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -246,6 +248,32 @@ func TestPatchWithoutEffectBesideSteadyEdits(t *testing.T) {
 		}
 	}
 	t.Logf("the key was suspected in %d of %d timings", suspected, timings)
+	// A detector that did not recognize a repeated patch would suspect the key in about 50 timings.
+	if suspected > 25 {
+		t.Errorf("got a suspicion in %d timings, want at most 25", suspected)
+	}
+}
+
+// Each response has a new resourceVersion, so only the requests tell the two cases apart.
+func TestOnlyAPatchThatChangesCanBeALoop(t *testing.T) {
+	for patch, wantLoop := range map[string]bool{"the same patch": false, "patch number N": true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, count := newCluster(t), 0
+			k := startOneKey(t, c, Options{}, func(ctx context.Context) (Result, error) {
+				count++
+				body := strings.ReplaceAll(patch, "N", strconv.Itoa(count))
+				send(ctx, http.MethodPatch, "app", body, func() any { return c.set("app", "count", count) })
+				return Result{}, nil
+			})
+			c.set("app", "spec", 1)
+
+			advance(time.Second)
+
+			if got := k.failure().Loop != nil; got != wantLoop {
+				t.Errorf("%s: got a suspicion: %t, want %t", patch, got, wantLoop)
+			}
+		})
+	}
 }
 
 // tenTimesASecond calls edit repeatedly for a minute. It adds jitter, so that edits arrive in every
