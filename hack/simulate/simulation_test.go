@@ -93,6 +93,21 @@ func TestTimeoutBoundsTheWaitOfAnEdit(t *testing.T) {
 	}
 }
 
+// docs/reference/queue.md shows this simulation.
+func TestEditsBesideAHungAndABusyNamespace(t *testing.T) {
+	c := mustParse(t, "--keys count=1,namespace=shop --keys count=10,takes=15m,failing,namespace=hung "+
+		"--keys count=4000,takes=1.1s,priority=normal,namespace=busy")
+
+	peer, ours := compare(t, c)
+
+	if got := ours.editAt(100).latency; got > 1200*time.Millisecond {
+		t.Errorf("with our queue, the slowest edit took %s, want at most one reconcile of the busy namespace", got)
+	}
+	if got := peer.editAt(100).latency; got < 29*time.Minute {
+		t.Errorf("with client-go's queue, the slowest edit took %s, want over 29 minutes", got)
+	}
+}
+
 // This is the third fault in the README.
 func TestRecoveryAfterAnOutage(t *testing.T) {
 	c := mustParse(t, "--keys count=100,outage=15m")

@@ -12,6 +12,31 @@
 // between namespaces, a backoff of at most 30 seconds by default, and the detection of hot loops.
 // docs/guides/tune-the-queue.md explains how to tune it.
 //
+// # How long a key can wait
+//
+// Priorities divide the workers' time by their shares, and within a priority namespaces divide it
+// equally. A reconcile counts against its namespace in full, and against its priority for at most
+// 10 seconds. No key starves. The oldest queued key of a namespace and priority starts within
+//
+//	2×T + (W + N + N×W×D/10s) × T / (share×F)
+//
+// and each further key starts within the same time after the key before it. The variables are:
+//
+//	W, L   Options.Workers, and Options.WorkersPerNamespace but at most W
+//	share  the priority's part of Options.Shares: by default 16/21, 4/21 or 1/21
+//	N      the number of namespaces that have keys of this priority
+//	T      the longest reconcile, but at least 10 seconds
+//	D      the longest reconcile in the key's own namespace
+//	F      the number of workers that the key's namespace can count on, which is L
+//
+// If the reconciles of H other namespaces hang, and H×L is less than W, those reconciles do not
+// count toward T. F is then the lower of L and W-H×L.
+//
+// With the default options, beside one hung namespace and one namespace with a backlog of keys that
+// take up to 2 seconds, an occasional edit in a third namespace starts within 15 seconds. An
+// occasional key with Normal priority starts within 3 minutes. docs/reference/queue.md has
+// examples, and says what this order costs.
+//
 // # Reading order
 //
 // These four files follow an event from its handler to a worker:
@@ -47,6 +72,7 @@
 //   - A running reconcile is never interrupted for another key. One namespace leaves a worker free
 //     (see Options.WorkersPerNamespace), but slow keys that are cluster-scoped or in two namespaces
 //     can occupy all workers. Even a key with High priority then waits until a worker is free.
+//   - A priority whose reconciles take longer than 10 seconds gets more than its share of the time.
 //   - Keys with the same namespace and priority are processed first in, first out, even if some of
 //     them are slow. All cluster-scoped keys count as one namespace.
 package controller

@@ -31,13 +31,27 @@ func TestWorkerTimeIsDividedByShares(t *testing.T) {
 		want     map[string]float64 // the fraction of all worker time, by namespace
 	}{
 		{
-			name: "priorities, however slow their keys are",
+			name: "priorities, whether their keys are fast or slow",
 			backlogs: []backlog{
 				{"high", PriorityHigh, 200 * time.Millisecond},
 				{"normal", PriorityNormal, time.Second},
 				{"low", PriorityLow, 10 * time.Second},
 			},
 			want: map[string]float64{"high": 16.0 / 21, "normal": 4.0 / 21, "low": 1.0 / 21},
+		},
+		{
+			name: "priorities whose keys start and end together",
+			backlogs: []backlog{
+				{"high", PriorityHigh, 10 * time.Second},
+				{"normal", PriorityNormal, 10 * time.Second},
+				{"low", PriorityLow, 10 * time.Second},
+			},
+			want: map[string]float64{"high": 16.0 / 21, "normal": 4.0 / 21, "low": 1.0 / 21},
+		},
+		{
+			name:     "only the first 10 seconds of a reconcile count against its priority",
+			backlogs: []backlog{{"high", PriorityHigh, 30 * time.Second}, {"low", PriorityLow, time.Second}},
+			want:     map[string]float64{"high": 48.0 / 49, "low": 1.0 / 49},
 		},
 		{
 			name:     "a share that is not used goes to the others",
@@ -176,19 +190,6 @@ func TestWhoIsNextAfterKeysHaveHung(t *testing.T) {
 		want           map[string]int // the next 20 keys, which take 1 s each, counted by namespace
 	}{
 		{
-			name:    "an edit does not pay for the new objects that have hung",
-			hanging: []keys{{"new", PriorityHigh, 4}},
-			waiting: []keys{{"backlog", PriorityNormal, 100}},
-			later:   []keys{{"edit", PriorityHigh, 1}},
-			want:    map[string]int{"edit": 1, "backlog": 19},
-		},
-		{
-			name:    "an edit overtakes a priority that has waited long",
-			hanging: []keys{{"slow", PriorityLow, 4}}, waiting: []keys{{"slow", PriorityLow, 100}, {"backlog", PriorityNormal, 100}},
-			later: []keys{{"edit", PriorityHigh, 1}},
-			want:  map[string]int{"edit": 1, "backlog": 19},
-		},
-		{
 			name:    "Low pays for the time in which it has held up Normal",
 			hanging: []keys{{"slow", PriorityLow, 4}},
 			waiting: []keys{{"backlog", PriorityNormal, 100}},
@@ -308,30 +309,6 @@ func TestKeysThatStartTogetherAreDividedByShares(t *testing.T) {
 
 		if diff := cmp.Diff(map[string]int{"high": 9, "low": 1}, got); diff != "" {
 			t.Errorf("running keys (-want +got):\n%s", diff)
-		}
-	})
-}
-
-func TestEditThatTriggersItselfStarvesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var add addFunc
-		converged := make(chan struct{}, 10)
-		add = withRun(t, 1, func(_ context.Context, k cache.ObjectName) (Result, error) {
-			time.Sleep(time.Second)
-			if k.Name == "edit" {
-				add(k, PriorityHigh)
-			} else {
-				converged <- struct{}{}
-			}
-			return Result{}, nil
-		})
-		add(key("a", "edit"), PriorityHigh)
-		for n := range 10 {
-			add(key("a", strconv.Itoa(n)), PriorityLow)
-		}
-
-		if got := await(t, converged, 10); got > 171*time.Second {
-			t.Errorf("ten keys of Low took %v, want at most 171s, which is a seventeenth of the worker", got)
 		}
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"math"
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -76,3 +78,13 @@ func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
+
+// pick returns one of the choices at random.
+func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+
+// logUniform returns a number between low and high. Each order of magnitude is equally likely.
+func logUniform(random *rand.Rand, low, high float64) float64 {
+	return low * math.Pow(high/low, random.Float64())
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

@@ -9,6 +9,12 @@ import "testing"
 
 func TestRandomWorkloadsAllSeeds(t *testing.T) { testRandomWorkloads(t, 300) }
 
+func TestNoKeyWaitsLongerThanItsBoundAllSeeds(t *testing.T) { testBounds(t, 1000) }
+
+func TestWaitsBesideAHungAndABusyNamespaceAllSeeds(t *testing.T) {
+	testWaitsBesideAHungAndABusyNamespace(t, 3000)
+}
+
 func TestRandomCallsHaveTheSameEffectAsInClientGoAllSeeds(t *testing.T) { testRandomCalls(t, 200) }
 
 func TestHealthyControllersConvergeAsWithoutDetectionAllSeeds(t *testing.T) {

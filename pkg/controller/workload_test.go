@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -154,8 +153,12 @@ func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
 					if want := peerRestart * 5 / 4; restart > want {
 						t.Errorf("%s: the restart took %v, want at most %v", name, restart, want)
 					}
-					if got, want := slices.Max(edits), test.slow.takes+10*editTakes; got > want {
-						t.Errorf("%s: an edit took %v, want at most %v: one reconcile and the edits", name, got, want)
+					slowReconciles := 1
+					if workers == 1 {
+						slowReconciles = 2 // Low can have a turn between two edits
+					}
+					if got, want := slices.Max(edits), time.Duration(slowReconciles)*test.slow.takes+10*editTakes; got > want {
+						t.Errorf("%s: an edit took %v, want at most %v: the slow reconciles and the edits", name, got, want)
 					}
 				}
 			})
@@ -168,23 +171,20 @@ func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
 // are requeued periodically, or succeed. Each group is spread over some of up to 50 namespaces.
 func randomWorkload(seed uint64) workload {
 	random := rand.New(rand.NewPCG(seed, 0))
-	logUniform := func(low, high float64) float64 { return low * math.Pow(high/low, random.Float64()) }
-	seconds := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
-
 	w := workload{workers: 1 + random.IntN(16)}
 	namespaces := 1 + random.IntN(50)
 	addGroup := func(count, takes float64, o object) {
-		first, spread := random.IntN(namespaces), int(logUniform(1, float64(namespaces+1)))
+		first, spread := random.IntN(namespaces), int(logUniform(random, 1, float64(namespaces+1)))
 		for range int(count) {
 			namespace := strconv.Itoa((first + random.IntN(spread)) % namespaces)
-			o.takes = max(seconds(takes*logUniform(0.5, 1)), time.Millisecond)
+			o.takes = max(seconds(takes*logUniform(random, 0.5, 1)), time.Millisecond)
 			w.add(namespace, o)
 		}
 	}
-	addGroup(logUniform(100, 1000), logUniform(0.001, 1), object{})
+	addGroup(logUniform(random, 100, 1000), logUniform(random, 0.001, 1), object{})
 	for range 1 + random.IntN(4) {
-		kinds := []object{{err: errDown}, {period: seconds(logUniform(5, 300))}, {}}
-		addGroup(logUniform(1, 200), logUniform(0.001, 60), kinds[random.IntN(len(kinds))])
+		kinds := []object{{err: errDown}, {period: seconds(logUniform(random, 5, 300))}, {}}
+		addGroup(logUniform(random, 1, 200), logUniform(random, 0.001, 60), kinds[random.IntN(len(kinds))])
 	}
 	w.shuffle(random)
 	for range 20 {

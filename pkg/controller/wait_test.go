@@ -1,0 +1,281 @@
+package controller
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+)
+
+// The tests in this file assert how long a key can wait for a worker. The package comment and
+// docs/reference/queue.md state the same bounds.
+
+// bound returns how long the oldest key of a flow can wait. The variables have the names that the package comment uses.
+func (l load) bound(f flow) time.Duration {
+	o := l.options
+	namespaces, hung := sets.New[string](), sets.New[string]()
+	for _, g := range l.groups {
+		// A retry or a requeue can have a lower priority than the key's first reconcile.
+		if g.priority == f.priority || g.priority > f.priority && (g.then == fails || g.then == isPeriodic) {
+			namespaces.Insert(g.namespace)
+		}
+		if g.takes == hangs && g.namespace != f.namespace && g.namespace != "" {
+			hung.Insert(g.namespace)
+		}
+	}
+	W, L := float64(o.Workers), float64(o.WorkersPerNamespace)
+	F := min(L, W-L*float64(len(hung)))
+	if F < 1 { // The hung namespaces can hold all workers, so their reconciles count toward T.
+		F, hung = L, nil
+	}
+
+	T, D := 10.0, 0.0
+	for _, g := range l.groups {
+		takes := min(g.takes, o.ReconcileTimeout).Seconds()
+		if !hung.Has(g.namespace) {
+			T = max(T, takes)
+		}
+		if g.namespace == f.namespace {
+			D = max(D, takes)
+		}
+	}
+	N := float64(len(namespaces))
+	share := float64(o.Shares[f.priority]) / float64(o.Shares[PriorityLow]+o.Shares[PriorityNormal]+o.Shares[PriorityHigh])
+
+	turn := T / (share * F)
+	turns := W + N + N*W*D/10
+	const longestDuration = 9e9 // seconds
+	return seconds(min(2*T+turns*turn, longestDuration))
+}
+
+// checkBounds reports each flow whose oldest key has waited for longer than its bound.
+func (l load) checkBounds(t *testing.T, waits []wait) {
+	t.Helper()
+	for f, got := range longestWaitsAsOldest(waits) {
+		if want := l.bound(f); got > want {
+			t.Errorf("with %d workers, the oldest %v key of namespace %q has waited for %v, want at most %v",
+				l.options.Workers, f.priority, f.namespace, got, want)
+		}
+	}
+}
+
+// quiet is a namespace that gets a fast key now and then. The tests observe how long these keys wait.
+const quiet = "quiet"
+
+// randomLoad returns two hours of load for 1 to 16 workers, in up to 50 namespaces. Small numbers are more likely than large
+// numbers, because a key starves more easily with few workers, and because the bound is tighter with few namespaces.
+func randomLoad(seed uint64) load {
+	random := rand.New(rand.NewPCG(seed, 0))
+	upTo := func(n int) int { return int(logUniform(random, 1, float64(n+1))) }
+	between := func(low, high time.Duration) time.Duration {
+		return seconds(logUniform(random, low.Seconds(), high.Seconds()))
+	}
+
+	o := Options{Workers: pick(random, upTo(16), upTo(16), DefaultWorkers)}
+	o.WorkersPerNamespace = pick(random, 0, 0, 1+random.IntN(o.Workers))
+	o.ReconcileTimeout = pick(random, 0, 0, between(20*time.Second, time.Hour))
+	o.Shares = pick(random, nil, nil, map[Priority]int{PriorityLow: upTo(20), PriorityNormal: upTo(20), PriorityHigh: upTo(20)})
+	l := load{options: withDefaults(o), duration: 2 * time.Hour}
+
+	namespaces := make([]string, upTo(49))
+	for n := range namespaces {
+		namespaces[n] = strconv.Itoa(n)
+	}
+	namespaces[0] = pick(random, "", "0", "0", "0") // sometimes, there are cluster-scoped keys
+	slow := between(2*time.Second, 30*time.Second)
+	for range 2 + random.IntN(6) {
+		first, spread := random.IntN(len(namespaces)), pick(random, 1, upTo(len(namespaces)), len(namespaces))
+		g := group{
+			priority: pick(random, PriorityLow, PriorityNormal, PriorityHigh),
+			count:    max(upTo(60)/spread, 1),
+			at:       pick(random, 0, between(time.Millisecond, time.Minute), between(time.Minute, time.Hour)),
+			takes:    pick(random, between(time.Millisecond, slow), between(slow/4, slow), slow),
+			then:     pick(random, succeeds, fails, fails, isPeriodic, isAddedAgain, isAddedAgain),
+		}
+		if g.then == isAddedAgain {
+			g.takes = max(g.takes, time.Duration(o.Workers)*250*time.Millisecond) // limits the number of reconciles
+		}
+		if spread == 1 && random.IntN(3) == 0 {
+			g.takes = hangs
+		}
+		for n := range spread {
+			g.namespace = namespaces[(first+n)%len(namespaces)]
+			l.groups = append(l.groups, g)
+		}
+	}
+	for priority := range PriorityHigh + 1 {
+		l.groups = append(l.groups, group{
+			namespace: quiet, priority: priority, count: 200, takes: 5 * time.Millisecond,
+			at: between(time.Second, time.Hour), interval: between(10*time.Second, 10*time.Minute),
+		})
+	}
+	return l
+}
+
+func TestNoKeyWaitsLongerThanItsBound(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("simulates 60 loads of two hours")
+	}
+	testBounds(t, 60)
+}
+
+// testBounds also runs each load on client-go's queue, and applies the same bounds to the keys of the quiet namespace. If
+// client-go's queue kept them all, the loads would be too light or the bounds too weak to prove anything.
+func testBounds(t *testing.T, count uint64) {
+	var brokenByClientGo int
+	for s := *seed; s < *seed+count; s++ {
+		t.Run(fmt.Sprint("seed ", s), func(t *testing.T) {
+			l := randomLoad(s)
+
+			ours, peer := l.runOurs(t), l.run(t, withClientGo)
+
+			l.checkBounds(t, ours)
+			for priority := range PriorityHigh + 1 {
+				f := flow{quiet, priority}
+				t.Logf("a %v key of the quiet namespace waits for up to %v, and with client-go for up to %v",
+					priority, longestWait(ours, f), longestWait(peer, f))
+				if longestWaitsAsOldest(peer)[f] > l.bound(f) {
+					brokenByClientGo++
+				}
+			}
+		})
+	}
+	t.Logf("client-go's queue breaks %d of the %d bounds for the quiet namespace", brokenByClientGo, 3*count)
+	if brokenByClientGo == 0 {
+		t.Error("client-go's queue keeps every bound, want loads under which a FIFO queue does not")
+	}
+}
+
+// hungAndBusyLoad returns a load for the default options. One namespace hangs, and another has a lasting backlog of keys that
+// take up to 2 seconds. Both have keys of any priorities. The quiet namespace gets edits and Normal keys now and then.
+func hungAndBusyLoad(seed uint64) load {
+	random := rand.New(rand.NewPCG(seed, 0))
+	upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
+	// The longest waits occur when the hung keys start together, just before the other keys arrive.
+	soon := func() time.Duration { return pick(random, 0, 0, upTo(10*time.Second)) }
+
+	l := load{options: withDefaults(Options{}), duration: DefaultReconcileTimeout + 5*time.Minute}
+	for _, priority := range random.Perm(3)[random.IntN(3):] {
+		l.groups = append(l.groups, group{
+			namespace: "hung", priority: Priority(priority), count: pick(random, 1, 2, 4, 10, 10),
+			at: soon(), interval: pick(random, 0, 0, upTo(time.Second)), takes: hangs, then: pick(random, fails, isAddedAgain),
+		})
+	}
+	for _, priority := range random.Perm(3)[pick(random, 0, 0, 1, 2):] {
+		l.groups = append(l.groups, group{
+			namespace: "busy", priority: Priority(priority), count: 10,
+			at: soon(), takes: 2*time.Second - pick(random, 0, upTo(300*time.Millisecond), upTo(1900*time.Millisecond)), then: isAddedAgain,
+		})
+	}
+	for _, priority := range []Priority{PriorityNormal, PriorityHigh} {
+		l.groups = append(l.groups, group{
+			namespace: quiet, priority: priority, count: 200,
+			at: soon(), interval: pick(random, 10*time.Second, 2*time.Second+upTo(time.Minute)), takes: 10 * time.Millisecond,
+		})
+	}
+	return l
+}
+
+func TestWaitsBesideAHungAndABusyNamespace(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("simulates 150 loads of 20 minutes")
+	}
+	testWaitsBesideAHungAndABusyNamespace(t, 150)
+}
+
+func testWaitsBesideAHungAndABusyNamespace(t *testing.T, count uint64) {
+	longest := map[Priority]time.Duration{}
+	for s := *seed; s < *seed+count; s++ {
+		waits := hungAndBusyLoad(s).runOurs(t)
+
+		for priority, want := range map[Priority]time.Duration{PriorityHigh: 15 * time.Second, PriorityNormal: 3 * time.Minute} {
+			got := longestWait(waits, flow{quiet, priority})
+			if got > want {
+				t.Errorf("seed %d: a %v key has waited for %v, want at most %v", s, priority, got, want)
+			}
+			longest[priority] = max(longest[priority], got)
+		}
+	}
+	t.Log("the longest waits are", longest)
+}
+
+// The bound is generous. Under each of these loads, the quiet namespace must wait for far less.
+func TestLoadsThatCanStarveKeys(t *testing.T) {
+	t.Parallel()
+	failingIn := func(namespaces int) (groups []group) {
+		for n := range namespaces {
+			groups = append(groups, group{namespace: strconv.Itoa(n), count: 1, takes: 10 * time.Second, then: fails})
+		}
+		return groups
+	}
+	hung := func(count int, priority Priority) group {
+		return group{namespace: "hung", priority: priority, count: count, interval: 130 * time.Millisecond, takes: hangs, then: fails}
+	}
+	backlog := func(namespace string, priority Priority) group {
+		return group{namespace: namespace, priority: priority, count: 4000, at: 2 * time.Second, takes: 1100 * time.Millisecond}
+	}
+	every10s := func(priority Priority) group {
+		return group{priority: priority, count: 200, at: 10 * time.Second, interval: 10 * time.Second, takes: 10 * time.Millisecond}
+	}
+	resync := group{priority: PriorityLow, count: 100, at: time.Hour, takes: 100 * time.Millisecond}
+
+	tests := []struct {
+		name     string
+		workers  int
+		others   []group
+		observed group // the keys of the quiet namespace
+		want     time.Duration
+	}{
+		{"one worker, and five namespaces that fail slowly", 1, failingIn(5), resync, 2 * time.Minute},
+		{"two workers, and ten namespaces that fail slowly", 2, failingIn(10), resync, 2 * time.Minute},
+		{
+			"edits beside a hung initial list", 5,
+			[]group{hung(10, PriorityLow), backlog("busy", PriorityNormal)}, every10s(PriorityHigh), 5 * time.Second,
+		},
+		{
+			"edits beside hung edits", 5,
+			[]group{hung(10, PriorityHigh), backlog("busy", PriorityNormal)}, every10s(PriorityHigh), 5 * time.Second,
+		},
+		{
+			"Normal keys beside one hung key and many edits", 5,
+			[]group{hung(1, PriorityLow), backlog("busy", PriorityHigh)}, every10s(PriorityNormal), 5 * time.Second,
+		},
+		{
+			"Low keys beside edits that begin after half an hour", 1,
+			[]group{
+				backlog("busy", PriorityLow), backlog("busy", PriorityNormal),
+				{namespace: "edited", priority: PriorityHigh, count: 4000, at: 30 * time.Minute, takes: time.Second},
+			},
+			group{priority: PriorityLow, count: 100, interval: time.Minute, takes: 10 * time.Millisecond}, time.Minute,
+		},
+		{
+			// The flow of the failing key is deleted during each backoff. Each namespace should still get half of the time.
+			"Low keys beside one key that fails after a minute", 1,
+			[]group{{namespace: "failing", count: 1, takes: time.Minute, then: fails}},
+			group{priority: PriorityLow, count: 100, takes: time.Second}, 4 * time.Minute,
+		},
+		{
+			// Low gets more than its share on the last worker, so it never has a turn when the quiet namespace frees a worker.
+			"a Low key of a namespace whose edits keep it at its limit", 5,
+			[]group{backlog(quiet, PriorityHigh), backlog("busy", PriorityLow)}, every10s(PriorityLow), 5 * time.Second,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			test.observed.namespace = quiet
+			l := load{withDefaults(Options{Workers: test.workers}), 2 * time.Hour, append(test.others, test.observed)}
+
+			waits := l.runOurs(t)
+
+			l.checkBounds(t, waits)
+			if got := longestWait(waits, flow{quiet, test.observed.priority}); got > test.want {
+				t.Errorf("a key has waited for %v, want at most %v", got, test.want)
+			}
+		})
+	}
+}
