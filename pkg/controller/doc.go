@@ -22,19 +22,22 @@
 //
 // and each further key starts within the same time after the key before it. The variables are:
 //
-//	W, L   Options.Workers, and Options.WorkersPerNamespace but at most W
+//	W      Options.Workers
+//	L      Options.WorkersPerNamespace, but at most W; with your own workers, L is W
 //	share  the priority's part of Options.Shares: by default 16/21, 4/21 or 1/21
 //	N      the number of namespaces that have keys of this priority
 //	T      the longest reconcile, but at least 10 seconds
 //	D      the longest reconcile in the key's own namespace
-//	F      the number of workers that the key's namespace can count on, which is L
+//	H      the number of other namespaces that you leave out of T, such as hung namespaces
+//	F      the lower of L and W-H×L, which must be at least 1
 //
-// If the reconciles of H other namespaces hang, and H×L is less than W, those reconciles do not
-// count toward T. F is then the lower of L and W-H×L.
+// N, T and D include the past. Cluster-scoped keys cannot be left out of T, because they can hold
+// all workers.
 //
 // With the default options, beside one hung namespace and one namespace with a backlog of keys that
-// take up to 2 seconds, an occasional edit in a third namespace starts within 15 seconds. An
-// occasional key with Normal priority starts within 3 minutes. docs/reference/queue.md has
+// take up to 2 seconds, an edit in a third namespace starts within 15 seconds. A key with Normal
+// priority starts within 3 minutes. Both bounds assume that the third namespace gets at most one
+// such key every 10 seconds, and that its reconciles take milliseconds. docs/reference/queue.md has
 // examples, and says what this order costs.
 //
 // # Reading order
@@ -73,6 +76,7 @@
 //     (see Options.WorkersPerNamespace), but slow keys that are cluster-scoped or in two namespaces
 //     can occupy all workers. Even a key with High priority then waits until a worker is free.
 //   - A priority whose reconciles take longer than 10 seconds gets more than its share of the time.
+//   - The queue forgets the time that a namespace has used once the namespace has no more keys.
 //   - Keys with the same namespace and priority are processed first in, first out, even if some of
 //     them are slow. All cluster-scoped keys count as one namespace.
 package controller

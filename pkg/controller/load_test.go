@@ -3,8 +3,8 @@ package controller
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -40,6 +40,8 @@ type group struct {
 	interval  time.Duration // the time until each further key is added
 	takes     time.Duration
 	then      ending
+	// isEdited is true if each key is added again with High priority, when the next key of the group is added.
+	isEdited bool
 }
 
 // hangs is the duration of a reconcile that runs until Options.ReconcileTimeout.
@@ -117,19 +119,27 @@ type loadRun struct {
 
 // addKeys adds each key of the load at its time. It returns after the last key.
 func (r *loadRun) addKeys() {
-	var keys []group // each with the time of one key
-	for _, g := range r.groups {
-		for n := 0; n < g.count && g.at < r.duration; n++ {
-			keys = append(keys, g)
-			g.at += g.interval
+	type arrival struct {
+		at            time.Duration
+		group, number int
+	}
+	var arrivals []arrival
+	for index, g := range r.groups {
+		for n, at := 0, g.at; n < g.count && at < r.duration; n, at = n+1, at+g.interval {
+			arrivals = append(arrivals, arrival{at, index, n})
 		}
 	}
-	slices.SortStableFunc(keys, func(a, b group) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(arrivals, func(a, b arrival) int { return cmp.Compare(a.at, b.at) })
 
 	start := time.Now()
-	for n, g := range keys {
-		advance(time.Until(start.Add(g.at)))
-		k := key(g.namespace, strconv.Itoa(n))
+	for _, a := range arrivals {
+		advance(time.Until(start.Add(a.at)))
+		g := r.groups[a.group]
+		keyNumber := func(n int) cache.ObjectName { return key(g.namespace, fmt.Sprint(a.group, "-", n)) }
+		if g.isEdited && a.number > 0 {
+			r.add(keyNumber(a.number-1), PriorityHigh)
+		}
+		k := keyNumber(a.number)
 		r.mu.Lock()
 		r.groupOf[k], r.addedAt[k] = g, time.Now()
 		r.mu.Unlock()

@@ -18,8 +18,8 @@ func (l load) bound(f flow) time.Duration {
 	o := l.options
 	namespaces, hung := sets.New[string](), sets.New[string]()
 	for _, g := range l.groups {
-		// A retry or a requeue can have a lower priority than the key's first reconcile.
-		if g.priority == f.priority || g.priority > f.priority && (g.then == fails || g.then == isPeriodic) {
+		// An edit raises the priority of a key, and a retry or a requeue lowers it.
+		if g.priority == f.priority || g.isEdited || g.priority > f.priority && (g.then == fails || g.then == isPeriodic) {
 			namespaces.Insert(g.namespace)
 		}
 		if g.takes == hangs && g.namespace != f.namespace && g.namespace != "" {
@@ -106,6 +106,12 @@ func randomLoad(seed uint64) load {
 			l.groups = append(l.groups, g)
 		}
 	}
+	if random.IntN(4) == 0 {
+		l.groups = append(l.groups, group{
+			namespace: pick(random, namespaces...), priority: pick(random, PriorityLow, PriorityNormal), isEdited: true,
+			count: 5000, interval: between(slow/4, slow), takes: slow,
+		})
+	}
 	for priority := range PriorityHigh + 1 {
 		l.groups = append(l.groups, group{
 			namespace: quiet, priority: priority, count: 200, takes: 5 * time.Millisecond,
@@ -151,7 +157,7 @@ func testBounds(t *testing.T, count uint64) {
 }
 
 // hungAndBusyLoad returns a load for the default options. One namespace hangs, and another has a lasting backlog of keys that
-// take up to 2 seconds. Both have keys of any priorities. The quiet namespace gets edits and Normal keys now and then.
+// take up to 2 seconds. Both have keys of any priorities. The quiet namespace gets an edit and a Normal key at most every 10 s.
 func hungAndBusyLoad(seed uint64) load {
 	random := rand.New(rand.NewPCG(seed, 0))
 	upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
@@ -174,7 +180,7 @@ func hungAndBusyLoad(seed uint64) load {
 	for _, priority := range []Priority{PriorityNormal, PriorityHigh} {
 		l.groups = append(l.groups, group{
 			namespace: quiet, priority: priority, count: 200,
-			at: soon(), interval: pick(random, 10*time.Second, 2*time.Second+upTo(time.Minute)), takes: 10 * time.Millisecond,
+			at: soon(), interval: 10*time.Second + pick(random, 0, upTo(time.Minute)), takes: 10 * time.Millisecond,
 		})
 	}
 	return l
@@ -258,6 +264,15 @@ func TestLoadsThatCanStarveKeys(t *testing.T) {
 			"Low keys beside one key that fails after a minute", 1,
 			[]group{{namespace: "failing", count: 1, takes: time.Minute, then: fails}},
 			group{priority: PriorityLow, count: 100, takes: time.Second}, 4 * time.Minute,
+		},
+		{
+			// Each edit moves the only Normal key of the namespace to High, which deletes its flow.
+			"Normal keys beside a namespace whose keys are edited while they wait", 1,
+			[]group{{
+				namespace: "edited", priority: PriorityNormal, isEdited: true,
+				count: 10_000, interval: 701 * time.Millisecond, takes: 2 * time.Second,
+			}},
+			group{priority: PriorityNormal, count: 3, at: time.Minute, takes: 10 * time.Millisecond}, time.Minute,
 		},
 		{
 			// Low gets more than its share on the last worker, so it never has a turn when the quiet namespace frees a worker.

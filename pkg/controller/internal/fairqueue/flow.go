@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"container/list"
 	"slices"
+	"time"
 )
 
 // flow holds the keys that have the same priority and namespace, and tracks the worker time that
@@ -15,6 +16,8 @@ type flow struct {
 	charged   float64
 	keys      list.List // the queued keys as *Item values, oldest first
 	running   int
+	// lastRanFor is the duration of the key that finished last.
+	lastRanFor time.Duration
 
 	arrival uint64 // breaks ties between flows of equal rank
 	index   int    // the index in level.waiting, or notWaiting
@@ -23,7 +26,6 @@ type flow struct {
 const notWaiting = -1
 
 func (f *flow) isWaiting() bool { return f.index != notWaiting }
-func (f *flow) isEmpty() bool   { return f.keys.Len() == 0 && f.running == 0 }
 
 // rank returns the flow's charge, including the deposits of its running keys. Within a level, the
 // flow with the lowest rank has the next turn.
@@ -42,6 +44,17 @@ func (f *flow) startWaiting() {
 func (f *flow) reorder() {
 	if f.isWaiting() {
 		heap.Fix(&f.level.waiting, f.index)
+	}
+}
+
+// deleteIfEmpty deletes the flow if none of its keys is queued or running.
+//
+// The flow's charge is deleted with the flow, so virtualTime advances instead. Otherwise, flows
+// that keep being created and deleted would always go ahead of the other flows.
+func (f *flow) deleteIfEmpty() {
+	if l := f.level; f.keys.Len() == 0 && f.running == 0 {
+		l.virtualTime += min(f.lastRanFor.Seconds(), maxSharedCharge) / float64(len(l.flows))
+		delete(l.flows, f.namespace)
 	}
 }
 
