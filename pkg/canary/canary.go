@@ -34,6 +34,8 @@ import (
 	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/logfilter"
 )
 
 const (
@@ -66,6 +68,8 @@ type Canary struct {
 	// write suggests that the other watches of this process have also stopped working. The watch
 	// has 10 seconds more than its previous delivery took, but at most Interval.
 	OnMissed func()
+
+	writeLog logfilter.Filter
 
 	mu sync.Mutex
 	// observed is the renewTime of the latest write that the watch delivered.
@@ -105,7 +109,11 @@ func (c *Canary) timeout() time.Duration {
 // checkDelivery writes the Lease and then waits for the given timeout. It calls OnMissed if the
 // watch has still not delivered this write or an earlier missed write.
 func (c *Canary) checkDelivery(ctx context.Context, timeout time.Duration) {
-	if err := c.write(ctx); err != nil && ctx.Err() == nil {
+	if err := c.write(ctx); err == nil {
+		if failedFor, shouldLog := c.writeLog.Success(); shouldLog {
+			klog.FromContext(ctx).Info("Can write the canary Lease again", "lease", c.Name, "failedFor", failedFor)
+		}
+	} else if ctx.Err() == nil && c.writeLog.Failure(err) {
 		klog.FromContext(ctx).Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
 	}
 	select {

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/metrics"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+	"github.com/steadwatch/steadwatch/pkg/internal/logfilter"
 )
 
 // clusterSet holds the Manager's own cluster and the clusters that were added with AddCluster. It
@@ -150,16 +152,24 @@ func (s *clusterSet) stop() error {
 	return errors.Join(errs...)
 }
 
-// logUnusableCaches logs an error every 30 seconds for each cache that reconciles cannot use yet.
-// Such a cache has not synced, or is still being checked against the API server after a change of
-// leader. logUnusableCaches returns when ctx is canceled.
+// logUnusableCaches checks the caches every 30 seconds, and logs each cache that reconciles cannot
+// use yet. Such a cache has not synced, or is still being checked against the API server after a
+// change of leader. logUnusableCaches returns when ctx is canceled.
 func (s *clusterSet) logUnusableCaches(ctx context.Context) error {
-	logger := s.state.logger
+	var filters map[*informer.Informer]*logfilter.Filter
 	return wait.PollUntilContextCancel(ctx, 30*time.Second, false, func(context.Context) (bool, error) {
+		previous := filters
+		// A new map forgets the informers that have stopped.
+		filters = map[*informer.Informer]*logfilter.Filter{}
 		for _, i := range s.monitor.Informers() {
+			filters[i] = cmp.Or(previous[i], &logfilter.Filter{})
+			logger := klog.LoggerWithValues(s.state.logger, "resource", i.String(), "namespace", i.Namespace(), "cluster", i.Cluster())
 			if err := informer.SyncError(metav1.NamespaceAll, i); err != nil {
-				logger.Error(err, "Reconciles must wait for a cache that is not ready",
-					"resource", i.String(), "namespace", i.Namespace(), "cluster", i.Cluster())
+				if filters[i].Failure(err) {
+					logger.Error(err, "Reconciles must wait for a cache that is not ready")
+				}
+			} else if _, shouldLog := filters[i].Success(); shouldLog {
+				logger.Info("Reconciles no longer wait for a cache")
 			}
 		}
 		return false, nil

@@ -143,7 +143,7 @@ func (e *Election) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	if e.elector != nil {
-		running.Go(func() { e.elector.Run(ctx) })
+		running.Go(func() { e.elector.Run(withFilteredErrors(ctx, &e.lock.errorLog)) })
 	}
 	return func() {
 		e.endTerm()

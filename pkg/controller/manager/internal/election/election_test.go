@@ -5,13 +5,19 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
 )
 
 // Elections between several processes are tested with the manager.
@@ -28,9 +34,14 @@ type memoryLock struct {
 	// renewalsTimeOut makes each renewal time out after a second. The Lease can still be acquired
 	// and released.
 	renewalsTimeOut bool
+	// isDown makes each read fail.
+	isDown atomic.Bool
 }
 
 func (l *memoryLock) Get(context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+	if l.isDown.Load() {
+		return nil, nil, syscall.ECONNREFUSED
+	}
 	return new(l.record), []byte(l.record.HolderIdentity), nil
 }
 
@@ -156,6 +167,32 @@ func TestResumedLeaderDoesNotRenew(t *testing.T) {
 		case <-e.Lost():
 		default:
 			t.Error("Lost is open, want it closed")
+		}
+	})
+}
+
+func TestOutageIsLoggedOnceAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, lock := newElection(t)
+		lock.isDown.Store(true)
+		logger := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true), ktesting.Verbosity(0)))
+		defer e.Start(klog.NewContext(t.Context(), logger))()
+
+		advance(170 * time.Second)
+		lock.isDown.Store(false)
+		advance(10 * time.Second)
+
+		var got []string
+		for _, entry := range logger.GetSink().(ktesting.Underlier).GetBuffer().Data() {
+			if entry.Err != nil {
+				got = append(got, entry.Err.Error())
+			} else if strings.HasSuffix(entry.Message, "again") {
+				got = append(got, entry.Message)
+			}
+		}
+		want := []string{"connection refused", "connection refused", "connection refused", "Can reach the Lease again"}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("errors and recoveries in the log (-want +got):\n%s", diff)
 		}
 	})
 }

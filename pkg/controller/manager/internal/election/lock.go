@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
+	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/logfilter"
 )
 
 // timedLock wraps a resource lock and tracks the deadline until which this process is allowed to
@@ -28,6 +31,8 @@ type timedLock struct {
 	deadline atomic.Pointer[time.Time] // nil until the Lease is acquired
 	// timer calls abandon at the deadline. Only the LeaderElector's goroutine accesses this field.
 	timer *time.Timer
+	// errorLog filters the errors that the LeaderElector logs for failed requests.
+	errorLog logfilter.Filter
 }
 
 func newTimedLock(lock resourcelock.Interface, renewDeadline time.Duration) *timedLock {
@@ -53,9 +58,12 @@ func (l *timedLock) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord
 		return nil, nil, ErrLeaseLost
 	}
 	record, raw, err := l.Interface.Get(ctx)
-	if err == nil && l.isHeld() && record.HolderIdentity != "" && record.HolderIdentity != l.Identity() {
-		// The Lease was deleted or edited, and another replica has acquired it since.
-		l.abandon()
+	if err == nil && record.HolderIdentity != "" && record.HolderIdentity != l.Identity() {
+		l.logRecovery(ctx) // a standby sends no other request
+		if l.isHeld() {
+			// The Lease was deleted or edited, and another replica has acquired it since.
+			l.abandon()
+		}
 	}
 	return record, raw, err
 }
@@ -80,6 +88,7 @@ func (l *timedLock) write(ctx context.Context, r resourcelock.LeaderElectionReco
 	if err := send(ctx, r); err != nil {
 		return err
 	}
+	l.logRecovery(ctx)
 	if l.isLost() {
 		return ErrLeaseLost
 	}
@@ -90,4 +99,11 @@ func (l *timedLock) write(ctx context.Context, r resourcelock.LeaderElectionReco
 	}
 	l.timer = time.AfterFunc(time.Until(deadline), l.abandon)
 	return nil
+}
+
+// logRecovery logs the end of the errors that the LeaderElector has logged, if there were any.
+func (l *timedLock) logRecovery(ctx context.Context) {
+	if failedFor, shouldLog := l.errorLog.Success(); shouldLog {
+		klog.FromContext(ctx).Info("Can reach the Lease again", "lock", l.Describe(), "failedFor", failedFor)
+	}
 }
