@@ -111,7 +111,7 @@ func startController(control *controlplane.ControlPlane, config *rest.Config, on
 	}
 	defer log.Close()
 	cmd := exec.Command("bin/controller", "--kubeconfig", kubeconfig, "--leader-election-namespace=steadwatch-system",
-		"--health-probe-bind-address=", "--metrics-bind-address=", "-v=2")
+		"--health-probe-bind-address=", "--metrics-bind-address=", "--watch-idle-timeout="+idleTimeout.String(), "-v=2")
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = controlplane.ChildAttributes()
 	if err := cmd.Start(); err != nil {

@@ -18,18 +18,27 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 )
 
 // The tests in this file inject the same faults into our informer and into client-go's informer.
 
-const ours, clientGo = "steadwatch", "client-go"
+// These are the libraries that the tests compare. listerWatcher is client-go's informer with our ListerWatcher.
+const ours, listerWatcher, clientGo = "steadwatch", "ListerWatcher", "client-go"
 
-func newInformerOf(t *testing.T, library string, server *fakeServer) cache.SharedIndexInformer {
-	if library == ours {
-		return newTestInformer[*Widget](t, server.config(), widgets, Options{}).Informer
+func newInformerOf(t *testing.T, library string, config *rest.Config) cache.SharedIndexInformer {
+	switch library {
+	case ours:
+		return newTestInformer[*Widget](t, config, widgets, Options{}).Informer
+	case listerWatcher:
+		source, err := NewListerWatcher[*Widget](config, widgets, ListerWatcherOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return cache.NewSharedIndexInformer(source, &Widget{}, 0, nil)
 	}
-	client := dynamic.NewForConfigOrDie(server.config()).Resource(widgets)
+	client := dynamic.NewForConfigOrDie(config).Resource(widgets)
 	// The fake server does not support WatchList.
 	return cache.NewSharedIndexInformer(withoutWatchList{&cache.ListWatch{
 		ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return client.List(ctx, o) },
@@ -49,7 +58,7 @@ func TestRecoveryFromPassingFaultsIsAsFastAsClientGo(t *testing.T) {
 		runInBubble(t, library, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			server := newFakeServer(t, always(widgetList(10)))
-			i := newInformerOf(t, library, server)
+			i := newInformerOf(t, library, server.config())
 			go i.RunWithContext(logToTest(t.Context(), t))
 
 			for range 100 {
@@ -92,7 +101,7 @@ func TestWatchErrorHandlerIsCalledAsInClientGo(t *testing.T) {
 			runInBubble(t, name+"/"+library, func(t *testing.T) {
 				server := newFakeServer(t, always(widgetList(10)))
 				server.intercept(c.fault)
-				i := newInformerOf(t, library, server)
+				i := newInformerOf(t, library, server.config())
 				var calls atomic.Int32
 				err := i.SetWatchErrorHandler(func(r *cache.Reflector, err error) {
 					calls.Add(1)
@@ -130,7 +139,7 @@ func TestListersAndHandlersAgreeWithClientGo(t *testing.T) {
 			var list atomic.Value
 			list.Store(widgetList(version))
 			server := newFakeServer(t, func(int) string { return list.Load().(string) })
-			i, events := newInformerOf(t, library, server), &recorder{t: t}
+			i, events := newInformerOf(t, library, server.config()), &recorder{t: t}
 			note := func(verb string, o any) {
 				key, _ := cache.DeletionHandlingMetaNamespaceKeyFunc(o)
 				events.record(verb + " " + key)

@@ -199,7 +199,7 @@ func TestListerWatcherAgreesWithClientGoOnDecodableObjects(t *testing.T) {
 	for _, library := range []string{ours, clientGo} {
 		runInBubble(t, library, func(t *testing.T) {
 			w, events := newRandomWidgets(t, seed, validSpec), &recorder{t: t}
-			i := newInformerOf(t, clientGo, w.server)
+			i := newInformerOf(t, clientGo, w.server.config())
 			if library == ours {
 				i = cache.NewSharedIndexInformer(newWidgetListerWatcher(t, w.server), &Widget{}, 0, nil)
 			}

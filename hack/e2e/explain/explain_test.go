@@ -179,7 +179,7 @@ func TestExplainSilentWatch(t *testing.T) {
 	waitForExplanation(f, debug, "",
 		"broken: the cache is stale: it has missed the latest change",
 		"• cache ",
-		"→ A consistency check has started, and will cause a relist unless the change arrives. Ask again in a minute.")
+		"→ A consistency check has started, and will cause a relist unless the change arrives. Ask again in two minutes.")
 
 	poll.Eventually(t, "a relist to bring the change", func() error { return e2e.Equal(i.Items()[0].GetGeneration(), 2) })
 	waitForExplanation(f, debug, "", "broken: ", "watches fail, go silent or miss events", "")

@@ -52,8 +52,8 @@ func TestIdleLoad(t *testing.T) {
 	}
 	events := []schema.GroupVersionResource{corev1.SchemeGroupVersion.WithResource("events")} // without a watch cache, so no bookmarks
 	shapes := []idleShape{
-		{"20 kinds", kinds, namespaces[:1], hourlyLoad{requests: 3_600, connections: math.MaxInt}},
-		{"1 kind in 200 namespaces", kinds[:1], namespaces, hourlyLoad{requests: 15_000, connections: math.MaxInt}},
+		{"20 kinds", kinds, namespaces[:1], hourlyLoad{requests: 1_500, connections: math.MaxInt}},
+		{"1 kind in 200 namespaces", kinds[:1], namespaces, hourlyLoad{requests: 3_600, connections: math.MaxInt}},
 		{"Events in 20 namespaces", events, namespaces[:20], hourlyLoad{requests: math.MaxInt, connections: 99}},
 	}
 	var meters []*loadMeter

@@ -31,7 +31,7 @@ func TestExplainComparesTheCacheWithTheAPIServer(t *testing.T) {
 	stale := diagnosis{
 		Verdict: broken, Stage: atCache,
 		Why: "the cache is stale: it has missed the latest change",
-		Do:  "A consistency check has started, and will cause a relist unless the change arrives. Ask again in a minute.",
+		Do:  "A consistency check has started, and will cause a relist unless the change arrives. Ask again in two minutes.",
 	}
 	tests := []struct {
 		name  string

@@ -182,7 +182,7 @@ func (v *controllerView) awaitVersion(ctx context.Context, key cache.ObjectName,
 	}
 	primary.CheckConsistency()
 	return diagnosis{Verdict: broken, Stage: atCache, Why: "the cache is stale: it has missed the latest change",
-		Do: "A consistency check has started, and will cause a relist unless the change arrives. Ask again in a minute."}
+		Do: "A consistency check has started, and will cause a relist unless the change arrives. Ask again in two minutes."}
 }
 
 func versionOf(o metav1.Object) string {

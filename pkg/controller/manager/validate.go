@@ -11,9 +11,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/manager/internal/election"
 )
 
-// minWatchIdleTimeout is the lowest allowed value of Options.WatchIdleTimeout. The API server must
-// have time to close a watch before the idle timeout expires, and its watch timeouts are whole
-// seconds.
+// minWatchIdleTimeout is the lowest allowed value of Options.WatchIdleTimeout. An informer would
+// silently raise a lower value to this one.
 const minWatchIdleTimeout = 3 * time.Second
 
 // Validate returns an error if an option is invalid. The error names the corresponding flag.

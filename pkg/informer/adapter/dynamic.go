@@ -1,7 +1,6 @@
 package adapter
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -59,8 +58,6 @@ type GenericFactory struct {
 
 func newGenericFactory(config *rest.Config, example informer.Object, o informer.Options,
 	newLister func(*informer.Informer) cache.GenericLister) (*GenericFactory, error) {
-	// Share one Monitor, because the default idle timeout depends on the number of its informers.
-	o.Monitor = cmp.Or(o.Monitor, &informer.Monitor{})
 	create, err := newCreateFunc(config, example, o)
 	if err != nil {
 		return nil, fmt.Errorf("informer factory: %w", err)

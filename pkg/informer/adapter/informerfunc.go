@@ -1,7 +1,6 @@
 package adapter
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,9 +42,6 @@ type CacheOptions struct {
 // function logs an error and falls back to client-go's informer.
 func NewInformerFunc(config *rest.Config, o CacheOptions) func(cache.ListerWatcher, runtime.Object, time.Duration,
 	cache.Indexers) cache.SharedIndexInformer {
-	// Share one Monitor, because the default idle timeout depends on how many of its informers are
-	// running.
-	o.Monitor = cmp.Or(o.Monitor, &informer.Monitor{})
 	return func(lw cache.ListerWatcher, example runtime.Object, resync time.Duration,
 		indexers cache.Indexers) cache.SharedIndexInformer {
 		i, err := newInformerFor(lw, config, example, informer.Options{

@@ -49,7 +49,7 @@ func NewCollector(monitor *informer.Monitor) prometheus.Collector {
 	c.gauge("last_watch_activity_timestamp_seconds",
 		"Last time that a watch delivered an event or a bookmark, or ended normally. Initially, the time the informer was created.",
 		func(s informer.Status) float64 { return float64(s.LastWatchActivity.Unix()) })
-	c.counter("silent_watches_total", "Watches that were reopened because they delivered nothing within the idle timeout.",
+	c.counter("silent_watches_total", "Watches that were reopened because they are known to have been silent, and not just quiet.",
 		func(s informer.Status) float64 { return float64(s.SilentWatches) })
 	c.counter("forced_relists_total", "Relists that were forced because the cache was stale or watches kept failing.",
 		func(s informer.Status) float64 { return float64(s.ForcedRelists) })
