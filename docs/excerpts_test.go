@@ -49,6 +49,7 @@ func TestSectionsOfTheMigrationGuideQuoteTheirTests(t *testing.T) {
 	for heading, file := range map[string]string{
 		"The fair queue under controller-runtime": "queue_test.go",
 		"Read your own writes":                    "writes_test.go",
+		"Keep client-go's informer for one kind":  "exception_test.go",
 	} {
 		source := read(t, "../hack/e2e/migrate/"+file)
 		_, section, _ := strings.Cut(read(t, "guides/migrate*.md"), "## "+heading+"\n")
