@@ -35,7 +35,7 @@ func (t *Tracker) RecordOpenWatch(ctx context.Context) (followsOutage bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	followsOutage = !t.outageStart.IsZero() && time.Since(t.outageStart) >= minOutage
-	t.requestErr, t.notFoundAt, t.outageStart = nil, time.Time{}, time.Time{}
+	t.clearError()
 	t.logRecovery(ctx)
 	return followsOutage
 }
