@@ -140,11 +140,12 @@ func testBounds(t *testing.T, count uint64) {
 			ours, peer := l.runOurs(t), l.run(t, withClientGo)
 
 			l.checkBounds(t, ours)
+			peerWaits := longestWaitsAsOldest(peer)
 			for priority := range PriorityHigh + 1 {
 				f := flow{quiet, priority}
 				t.Logf("a %v key of the quiet namespace waits for up to %v, and with client-go for up to %v",
 					priority, longestWait(ours, f), longestWait(peer, f))
-				if longestWaitsAsOldest(peer)[f] > l.bound(f) {
+				if peerWaits[f] > l.bound(f) {
 					brokenByClientGo++
 				}
 			}
