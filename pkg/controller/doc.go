@@ -31,8 +31,8 @@
 //	H      the number of other namespaces that you leave out of T, such as hung namespaces
 //	F      the lower of L and W-H×L, which must be at least 1
 //
-// N, T and D include the past. Cluster-scoped keys cannot be left out of T, because they can hold
-// all workers.
+// N, T and D cover all keys since the queue was created, not only the keys that are queued now.
+// Cluster-scoped keys cannot be left out of T, because they can hold all workers.
 //
 // With the default options, beside one hung namespace and one namespace with a backlog of keys that
 // take up to 2 seconds, an edit in a third namespace starts within 15 seconds. A key with Normal
