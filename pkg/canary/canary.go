@@ -69,7 +69,7 @@ type Canary struct {
 	// has 10 seconds more than its previous delivery took, but at most Interval.
 	OnMissed func()
 
-	writeLog logfilter.Filter
+	writeLog, deliveryLog logfilter.Filter
 
 	mu sync.Mutex
 	// observed is the renewTime of the latest write that the watch delivered.
@@ -106,22 +106,35 @@ func (c *Canary) timeout() time.Duration {
 	return c.delay + deliveryTimeout
 }
 
-// checkDelivery writes the Lease and then waits for the given timeout. It calls OnMissed if the
-// watch has still not delivered this write or an earlier missed write.
+// checkDelivery writes the Lease and then waits for the given timeout. If the watch has still not
+// delivered this write or an earlier missed write, checkDelivery logs an error and calls OnMissed.
 func (c *Canary) checkDelivery(ctx context.Context, timeout time.Duration) {
+	logger := klog.FromContext(ctx)
 	if err := c.write(ctx); err == nil {
 		if failedFor, shouldLog := c.writeLog.Success(); shouldLog {
-			klog.FromContext(ctx).Info("Can write the canary Lease again", "lease", c.Name, "failedFor", failedFor)
+			logger.Info("Can write the canary Lease again", "lease", c.Name, "failedFor", failedFor)
 		}
 	} else if ctx.Err() == nil && c.writeLog.Failure(err) {
-		klog.FromContext(ctx).Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
+		logger.Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
 	}
 	select {
 	case <-ctx.Done():
+		return
 	case <-time.After(timeout):
-		if c.missingFor() > 0 && c.OnMissed != nil {
-			c.OnMissed()
+	}
+
+	missing := c.missingFor()
+	if missing == 0 {
+		if failedFor, shouldLog := c.deliveryLog.Success(); shouldLog {
+			logger.Info("Watch of the canary Lease works again", "lease", c.Name, "failedFor", failedFor)
 		}
+		return
+	}
+	if err := missedWriteError(missing); c.deliveryLog.Failure(err) {
+		logger.Error(err, "Watch of the canary Lease has missed a write", "lease", c.Name)
+	}
+	if c.OnMissed != nil {
+		c.OnMissed()
 	}
 }
 
@@ -243,5 +256,9 @@ func (c *Canary) Check() error {
 	if c.LastObserved().IsZero() || missing < cmp.Or(c.UnhealthyAfter, 5*time.Minute) {
 		return nil
 	}
-	return fmt.Errorf("the canary Lease was written %s ago, but no watch has delivered that write", missing.Round(time.Second))
+	return missedWriteError(missing)
+}
+
+func missedWriteError(age time.Duration) error {
+	return fmt.Errorf("the canary Lease was written %s ago, but no watch has delivered that write", age.Round(time.Second))
 }

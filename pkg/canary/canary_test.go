@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -74,6 +75,32 @@ func TestCheckFailsOnlyWhenAWatchThatWorkedHasMissedWritesForFiveMinutes(t *test
 			if got := missed.Swap(0); got != step.wantMissed {
 				t.Errorf("%s: got %d calls of OnMissed, want %d", step.name, got, step.wantMissed)
 			}
+		}
+	})
+}
+
+// Check passes in a process whose watches have never worked, so only the log can tell.
+func TestMissedWritesAreLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, lines := recordLog(t)
+		var delivering atomic.Bool
+		c := &Canary{Leases: withUnreliableWatch(&delivering).CoordinationV1().Leases("system"), Name: "canary"}
+		var running sync.WaitGroup
+		running.Go(func() { c.Run(ctx) })
+		t.Cleanup(running.Wait)
+
+		time.Sleep(90 * time.Second)
+		delivering.Store(true)
+		time.Sleep(3 * time.Minute)
+
+		const missed = "Watch of the canary Lease has missed a write [lease canary] the canary Lease was written "
+		want := []string{
+			missed + "10s ago, but no watch has delivered that write",
+			missed + "1m10s ago, but no watch has delivered that write",
+			"Watch of the canary Lease works again [lease canary failedFor 2m0s] <nil>",
+		}
+		if diff := cmp.Diff(want, lines()); diff != "" {
+			t.Errorf("log (-want +got):\n%s", diff)
 		}
 	})
 }

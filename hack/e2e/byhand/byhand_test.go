@@ -51,6 +51,7 @@ func TestExampleSurvivesFaults(t *testing.T) {
 	f.WaitForProbe(leaderURL + "/healthz")
 	thaw := proxy.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true})
 	f.WaitForResponse(leaderURL+"/healthz", "[-]watches failed")
+	f.Check("the log", e2e.Contains(leader.Log(), `"Liveness check failed" err="the canary Lease was written`, `check="watches"`))
 	f.Check("the standby's /healthz", e2e.Equal(e2e.HTTPGet(standbyURL+"/healthz"), "ok"))
 	thaw()
 	f.WaitForProbe(leaderURL + "/healthz")

@@ -60,7 +60,8 @@ func (f *Filter) Success() (failedFor time.Duration, shouldLog bool) {
 	return failedFor, shouldLog
 }
 
-var numbers = regexp.MustCompile(`[0-9]+`)
+// numbers matches a number, or a duration such as 1m30s.
+var numbers = regexp.MustCompile(`([0-9]+[.a-zµ]*)+`)
 
 // causeOf returns the part of an error that stays the same between retries. That is the status code
 // of a response. For other errors, it is the innermost message without its numbers, because URLs,

@@ -30,6 +30,7 @@ func TestWhatIsLogged(t *testing.T) {
 		}},
 		{"the URL does not matter", []error{refused("/pods"), refused("/pods?watch=true")}, []string{"0s: failure"}},
 		{"numbers do not matter", []error{errors.New("no response in 10s"), errors.New("no response in 20s")}, []string{"0s: failure"}},
+		{"units do not matter", []error{errors.New("missing for 59s"), errors.New("missing for 1m19s")}, []string{"0s: failure"}},
 		{
 			"status codes matter",
 			[]error{apierrors.NewServiceUnavailable("a"), apierrors.NewServiceUnavailable("b"), apierrors.NewBadRequest("a")},
