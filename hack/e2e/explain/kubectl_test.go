@@ -5,15 +5,12 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/streaming/pkg/httpstream"
 	"k8s.io/streaming/pkg/httpstream/spdy"
 
@@ -127,11 +124,8 @@ subjects: [{kind: User, name: oncall}]`
 // number of open connections.
 func startKubelet(f *e2e.Fixture, podName string) *atomic.Int32 {
 	f.Helper()
-	if len(validation.IsDNS1123Subdomain(podName)) > 0 {
-		f.Skip("needs a hostname that is a valid pod name")
-	}
 	var connections atomic.Int32
-	kubelet := httptest.NewTLSServer(http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
+	f.CreatePodOnKubelet(podName, func(response http.ResponseWriter, r *http.Request) {
 		connections.Add(1)
 		defer connections.Add(-1)
 		if _, err := httpstream.Handshake(r, response, []string{"portforward.k8s.io"}); err != nil {
@@ -140,22 +134,7 @@ func startKubelet(f *e2e.Fixture, podName string) *atomic.Int32 {
 		if connection := spdy.NewResponseUpgrader().UpgradeResponse(response, r, forwardStream); connection != nil {
 			<-connection.CloseChan()
 		}
-	}))
-	f.Cleanup(kubelet.Close)
-
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "local"}}
-	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
-	node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(kubelet.Listener.Addr().(*net.TCPAddr).Port)
-	_, err := f.Kube.CoreV1().Nodes().Create(f.Context(), node, metav1.CreateOptions{})
-	f.Must(err)
-	pod, err := f.Kube.CoreV1().Pods(f.Namespace).Create(f.Context(), &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: podName},
-		Spec:       corev1.PodSpec{NodeName: node.Name, Containers: []corev1.Container{{Name: "c", Image: "c"}}},
-	}, metav1.CreateOptions{})
-	f.Must(err)
-	pod.Status.Phase = corev1.PodRunning
-	_, err = f.Kube.CoreV1().Pods(f.Namespace).UpdateStatus(f.Context(), pod, metav1.UpdateOptions{})
-	f.Must(err)
+	})
 	return &connections
 }
 

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -239,6 +240,72 @@ func TestStandbyIsPassiveUntilTheLeaderReleasesTheLease(t *testing.T) {
 		checkError(t, "the new leader's write", standby.write("third"), "")
 		checkError(t, "the old leader's write", leader.write("fourth"), notLeader)
 	})
+}
+
+// The kubelet starts the next process as soon as Run has returned. A standby tries to acquire the
+// Lease at random intervals, so the test is repeated.
+func TestStandbyTakesOverFromALeaderThatFailedItsLivenessProbe(t *testing.T) {
+	for round := range 50 {
+		synctest.Test(t, func(t *testing.T) {
+			server := newAPIServer()
+			leader, standby := startReplica(t, server), startReplica(t, server)
+			advance(time.Duration(round) * 100 * time.Millisecond)
+			leader.failLivenessProbe()
+
+			leader.cancel()
+			<-leader.done
+			restarted := startReplica(t, server)
+			advance(leaseDuration)
+
+			standby.checkMetrics("standby", map[string]string{leaderSeries: "1"})
+			restarted.checkMetrics("restarted leader", map[string]string{leaderSeries: "0"})
+		})
+	}
+}
+
+func (r *replica) failLivenessProbe() {
+	r.AddHealthzCheck("database", func() error { return errors.New("connection refused") })
+	r.checkProbe("with a failing check", "/healthz", "database")
+}
+
+func TestOnlyALeaderThatHasJustFailedItsLivenessProbeDelaysItsExit(t *testing.T) {
+	for _, test := range []struct {
+		reason    string
+		args      []string
+		isStandby bool
+		failedAgo time.Duration // zero if no probe fails
+		want      time.Duration
+	}{
+		{reason: "a restart by the kubelet", failedAgo: time.Second, want: 6 * time.Second},
+		{reason: "a rollout"},
+		{reason: "a rollout long after a failure", failedAgo: time.Minute},
+		{reason: "a standby has nothing to hand over", isStandby: true, failedAgo: time.Second},
+		{reason: "there is no standby without leader election", args: []string{"--leader-elect=false"}, failedAgo: time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			server := newAPIServer()
+			if test.isStandby {
+				startReplica(t, server)
+			}
+			r := startReplica(t, server, test.args...)
+			if test.failedAgo > 0 {
+				r.failLivenessProbe()
+				advance(test.failedAgo)
+			}
+			start := time.Now()
+
+			r.cancel()
+
+			synctest.Wait()
+			if holder := leaseHolder(server); holder != "" && !test.isStandby {
+				t.Errorf("%s: got the holder %q, want the Lease released at once", test.reason, holder)
+			}
+			<-r.done
+			if got := time.Since(start); got != test.want || r.err != nil {
+				t.Errorf("%s: Run returned %v after %s, want nil after %s", test.reason, r.err, got, test.want)
+			}
+		})
+	}
 }
 
 func TestStandbyWaitsForTheLeaseOfACrashedLeaderToExpire(t *testing.T) {

@@ -79,7 +79,7 @@ func New(options *Options) (*Manager, error) {
 	m.servers = &serverSet{
 		options: o,
 		fail:    m.state.fail,
-		probes:  probes{controllerChecks: m.controllers.readinessChecks},
+		probes:  &probes{controllerChecks: m.controllers.readinessChecks},
 		metrics: metricsRegistry,
 		debug:   debug,
 	}

@@ -28,6 +28,10 @@ var errShutdownTimeout = errors.New("reconciles or tasks are still running after
 // are canceled shortly before Options.ShutdownTimeout expires. When all reconciles and tasks have
 // returned, Run releases the Lease and returns nil. Everything that Run started is stopped by then.
 //
+// If a liveness check has failed in the minute before, the shutdown is probably a restart by the
+// kubelet. A leader then waits for 6 more seconds after it has released the Lease, so that a
+// standby becomes the leader instead of the restarted process.
+//
 // Run returns an error if an address is already in use, a server or a task fails, the Lease is
 // lost, or the shutdown times out. It also returns an error if the informers do not stop within 5
 // seconds, for example because an event handler hangs. Multiple errors are joined.
@@ -52,7 +56,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	// The following components must keep running until the last reconcile returns, so they do not
 	// stop with ctx. They are stopped explicitly below.
 	background := context.WithoutCancel(ctx)
-	stopServers := m.servers.start()
+	stopServers := m.servers.start(background)
 	stopEvents := m.events.start(background, m.Config)
 	stopElection := m.election.Start(background)
 	electedAtOnce := m.isElectedWithin(electionHeadStart)
@@ -63,8 +67,13 @@ func (m *Manager) Run(ctx context.Context) error {
 
 	err = errors.Join(err, m.clusters.stop())
 	stopEvents()
+	holdsLease := m.election.Elector() != nil && m.election.IsLeader()
 	stopElection()
 	stopServers()
+	if failure, found := m.servers.probes.recentFailure(); found && holdsLease {
+		logger.Error(failure.err, "Liveness check failed before the shutdown, letting a standby take over", "check", failure.check)
+		time.Sleep(m.election.HandoverTime())
+	}
 	return m.state.joinFailures(err)
 }
 

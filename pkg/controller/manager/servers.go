@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -11,8 +12,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-
-	"github.com/steadwatch/steadwatch/pkg/canary"
 )
 
 // serverSet runs the HTTP servers of a Manager, which serve the health probes, the metrics and the
@@ -21,7 +20,7 @@ type serverSet struct {
 	options *Options
 	fail    func(error) // called if a server cannot listen or fails later
 
-	probes  probes
+	probes  *probes
 	metrics prometheus.Gatherer
 	debug   http.Handler
 }
@@ -31,8 +30,8 @@ func (s *serverSet) metricsHandler() http.Handler {
 }
 
 // start starts an HTTP server for each address that is set in the options. The returned function
-// closes the servers and waits for them to exit.
-func (s *serverSet) start() (stop func()) {
+// closes the servers and waits for them to exit. The handlers log to the logger of ctx.
+func (s *serverSet) start(ctx context.Context) (stop func()) {
 	metrics := http.NewServeMux()
 	metrics.Handle("/metrics", s.metricsHandler())
 	servers := slices.DeleteFunc([]*http.Server{
@@ -48,6 +47,7 @@ func (s *serverSet) start() (stop func()) {
 			s.fail(err)
 			continue
 		}
+		server.BaseContext = func(net.Listener) context.Context { return ctx }
 		serving.Go(func() { s.serve(server, listener) })
 	}
 	return func() {
@@ -63,43 +63,4 @@ func (s *serverSet) serve(server *http.Server, listener net.Listener) {
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		s.fail(fmt.Errorf("serve %s: %w", server.Addr, err))
 	}
-}
-
-// checkList holds the checks of one probe. Its methods are safe for concurrent use.
-type checkList struct {
-	mu  sync.Mutex
-	all []canary.Check
-}
-
-func (c *checkList) add(name string, check func() error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.all = append(c.all, canary.Check{Name: name, Check: check})
-}
-
-func (c *checkList) list() []canary.Check {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.all)
-}
-
-// probes holds the checks of /healthz and /readyz. The built-in checks are added in manager.go.
-type probes struct {
-	liveness, readiness checkList
-	// controllerChecks returns additional readiness checks for the controllers that currently
-	// exist.
-	controllerChecks func() []canary.Check
-}
-
-// handler returns a handler that serves /healthz and /readyz. It runs the current checks on each
-// request.
-func (p *probes) handler() http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("/healthz", func(w http.ResponseWriter, r *http.Request) {
-		canary.Healthz(p.liveness.list()...).ServeHTTP(w, r)
-	})
-	mux.HandleFunc("/readyz", func(w http.ResponseWriter, r *http.Request) {
-		canary.Healthz(append(p.controllerChecks(), p.readiness.list()...)...).ServeHTTP(w, r)
-	})
-	return mux
 }

@@ -71,6 +71,7 @@ func timingFor(leaseDuration time.Duration) leaseTiming {
 type Election struct {
 	elector *leaderelection.LeaderElector // nil if the election is disabled
 	lock    *timedLock
+	timing  leaseTiming
 	labels  leaseLabels
 	elected chan struct{}
 	// term is canceled when the Lease is lost, or when the Election is stopped.
@@ -87,7 +88,7 @@ func New(config *rest.Config, lease cache.ObjectName, leaseDuration time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	e := &Election{elected: make(chan struct{})}
+	e := &Election{timing: timing, elected: make(chan struct{})}
 	e.lock = newTimedLock(labeledLock{LeaseLock: leaseLock, labels: &e.labels}, timing.renewDeadline)
 	e.term, e.endTerm = context.WithCancel(e.lock.lost)
 	e.elector, err = leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
@@ -170,6 +171,11 @@ func (e *Election) IsLeader() bool {
 	}
 	return e.elector == nil || e.lock.isHeld()
 }
+
+// HandoverTime returns how long a standby needs to acquire a Lease that has been released. With
+// client-go's jitter, a standby tries at least every 2.2 retry periods. The rest of the time is
+// for its requests.
+func (e *Election) HandoverTime() time.Duration { return 3 * e.timing.retryPeriod }
 
 // Abandon stops renewing the Lease without releasing it, so the next leader has to wait until it
 // expires.
