@@ -102,7 +102,7 @@ func (c *cluster) editDuringRollout() time.Duration {
 	return time.Since(began)
 }
 
-// verify panics unless n WebApps have their children, finalizer and status, and the Deployments
+// verify panics unless n WebApps have their children and status, and the Deployments
 // were updated the given number of times in total.
 func (c *cluster) verify(n, updates int) {
 	type counts struct{ webApps, deployments, services, updates int }
@@ -113,7 +113,7 @@ func (c *cluster) verify(n, updates int) {
 		got.updates += int(d.Generation) - 1
 	}
 	for _, app := range must(c.client.PlatformV1alpha1().WebApps("").List(ctx, metav1.ListOptions{})).Items {
-		if len(app.Finalizers) > 0 && app.Status.ObservedGeneration == app.Generation {
+		if app.Status.ObservedGeneration == app.Generation {
 			got.webApps++
 		}
 	}

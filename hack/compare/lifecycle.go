@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,10 +36,11 @@ var (
 	deploymentResource = appsv1.SchemeGroupVersion.WithResource("deployments")
 	serviceResource    = corev1.SchemeGroupVersion.WithResource("services")
 
-	// manifests holds format strings, whose arguments are the name, the image and the replicas.
+	// manifests holds format strings, whose arguments are the name, the image, the replicas and
+	// additional fields for the spec of a WebApp.
 	manifests = map[schema.GroupVersionResource]string{
 		webAppResource: `{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, metadata: {name: %[1]s},
-			spec: {image: "%[2]s", replicas: %[3]d, port: 8080, configRef: config}}`,
+			spec: {image: "%[2]s", replicas: %[3]d, port: 8080, configRef: config, %[4]s}}`,
 		deploymentResource: `{apiVersion: apps/v1, kind: Deployment, metadata: {name: %[1]s, labels: {app: %[1]s}}, spec: {replicas: %[3]d,
 			selector: {matchLabels: {app: %[1]s}}, template: {metadata: {labels: {app: %[1]s, app.kubernetes.io/name: %[1]s}},
 			spec: {containers: [{name: app, image: "%[2]s", ports: [{name: http, containerPort: 8080}],
@@ -56,12 +58,12 @@ func compareLifecycle() {
 	defer o.Stop()
 	defer func() { o.process.stop() }()
 	idleRate := o.idleAllocationRate()
-	for delay := range strings.SplitSeq(*podDelays, ",") {
+	for _, c := range lifecycleCases() {
 		all := results{}
 		for range *rounds {
 			var limit map[string]sample
 			for _, o.name = range []string{plain, ours, "update"} {
-				measured := lifecycle{operator: o, image: "starts-in-" + delay, idleRate: idleRate}.run()
+				measured := lifecycle{operator: o, lifecycleCase: c, idleRate: idleRate}.run()
 				if o.name == plain {
 					limit = measured
 				}
@@ -73,9 +75,27 @@ func compareLifecycle() {
 				}
 			}
 		}
-		all.print(fmt.Sprintf("%d applications with %d pods that start in %s", *applications, lifecycleReplicas, delay),
+		all.print(fmt.Sprintf("%d applications with %d pods that start in %s, and %s",
+			*applications, lifecycleReplicas, c.podDelay, cmp.Or(c.extraSpec, "no drainTimeout")),
 			lifecyclePhases, elapsed, serverAllocs, addedAllocs, clientAllocs, statusWrites)
 	}
+}
+
+// lifecycleCase describes the applications of one section of the report.
+type lifecycleCase struct {
+	podDelay  string // how long a pod takes to start
+	extraSpec string // additional fields for the spec of a WebApp
+}
+
+// lifecycleCases returns the cases that the flags select.
+func lifecycleCases() (cases []lifecycleCase) {
+	for delay := range strings.SplitSeq(*podDelays, ",") {
+		cases = append(cases, lifecycleCase{podDelay: delay})
+	}
+	if *drainTimeout != "" {
+		cases = append(cases, lifecycleCase{podDelay: cases[0].podDelay, extraSpec: "drainTimeout: " + *drainTimeout})
+	}
+	return cases
 }
 
 // idleAllocationRate returns how many millions of objects the idle API server allocates in a second.
@@ -90,7 +110,7 @@ func (c *cluster) idleAllocationRate() float64 {
 // lifecycle is the run of one contender, in a namespace of its own.
 type lifecycle struct {
 	*operator
-	image     string
+	lifecycleCase
 	idleRate  float64
 	namespace string
 	resources []schema.GroupVersionResource // what a user writes; the first reports the status
@@ -133,7 +153,8 @@ func (l lifecycle) measurePhase(phase func()) sample {
 // rollOut applies the given generation of all applications, and waits until they are ready.
 func (l lifecycle) rollOut(generation int64, resources []schema.GroupVersionResource) {
 	l.writeAndWait(resources, func(client dynamic.ResourceInterface, resource schema.GroupVersionResource, name string) {
-		manifest := fmt.Appendf(nil, manifests[resource], name, fmt.Sprint(l.image, ":", generation), lifecycleReplicas)
+		image := fmt.Sprintf("starts-in-%s:%d", l.podDelay, generation)
+		manifest := fmt.Appendf(nil, manifests[resource], name, image, lifecycleReplicas, l.extraSpec)
 		must(client.Patch(ctx, name, types.ApplyPatchType, manifest, metav1.PatchOptions{FieldManager: "user"}))
 	}, func(event watch.Event) bool {
 		return isRolledOut(event.Object.(*unstructured.Unstructured), generation)

@@ -1,13 +1,15 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
-	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 
@@ -33,6 +35,9 @@ func (f *Fixture) CreateApp(changes ...func(*v1alpha1.WebAppSpec)) {
 	_, err := f.WebApps.Create(f.Context(), app, metav1.CreateOptions{})
 	f.Must(err)
 }
+
+// DrainForAnHour is a change for CreateApp that gives the WebApp a finalizer.
+func DrainForAnHour(s *v1alpha1.WebAppSpec) { s.DrainTimeout = &metav1.Duration{Duration: time.Hour} }
 
 // ApplyWebApp applies a WebApp. labels and spec are the fields of YAML flow mappings.
 func (f *Fixture) ApplyWebApp(name, labels, spec string) {
@@ -157,14 +162,16 @@ func (f *Fixture) WaitUntilAppIsGone() {
 	})
 }
 
-// Corrupt changes the WebApp in etcd, bypassing the API server.
-func (f *Fixture) Corrupt(from, to string) {
+// CorruptApp makes the WebApp undecodable. It stores the given drainTimeout in etcd, which bypasses validation.
+func (f *Fixture) CorruptApp(drainTimeout string) {
 	f.Helper()
 	key := "/registry/platform.tejo.dev/webapps/" + f.Namespace + "/web"
 	value, err := f.ControlPlane.EtcdGet(f.Context(), key)
 	f.Must(err)
-	f.Must(Contains(string(value), from))
-	_, err = f.ControlPlane.EtcdPut(f.Context(), key, []byte(strings.Replace(string(value), from, to, 1)))
+	var app map[string]any
+	f.Must(json.Unmarshal(value, &app))
+	f.Must(unstructured.SetNestedField(app, drainTimeout, "spec", "drainTimeout"))
+	_, err = f.ControlPlane.EtcdPut(f.Context(), key, []byte(ToJSON(app)))
 	f.Must(err)
 }
 

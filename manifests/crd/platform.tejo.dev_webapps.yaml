@@ -99,12 +99,14 @@ spec:
                     The name must consist of lower-case letters, digits, '-' and '.'
                   rule: self == '' || self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
               drainTimeout:
-                default: 30s
                 description: |-
-                  drainTimeout is the maximum time to wait for the pods to terminate when the WebApp is
-                  deleted. After this time, the WebApp is removed even if pods are still running. It does not
-                  extend the terminationGracePeriodSeconds of the pods. Must be between 0s (do not wait) and
-                  24h. Defaults to 30s.
+                  drainTimeout makes the deletion of the WebApp wait until its pods have terminated, for at
+                  most this time. The WebApp then has a finalizer, so its deletion needs a running controller.
+                  The timeout does not extend the terminationGracePeriodSeconds of the pods. Must not exceed
+                  24h.
+
+                  If not specified or 0s, the WebApp has no finalizer and is deleted like a Deployment. It is
+                  gone at once, and its pods terminate afterward with their usual grace period.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:

@@ -2,10 +2,11 @@
 // compare Steadwatch with it.
 //
 // Like Steadwatch's controller, the peer uses leader election, five workers and no client-side rate
-// limit. It writes a finalizer, two children and a status with the replica counts and Ready.
-// Its pods get the same default readiness
-// probe and preStop hook. The peer strips managedFields from its cache and ignores its own status
-// updates. It does not implement spec.template, draining, Events or ApplicationRoutes.
+// limit. It writes two children and a status with the replica counts and Ready. Its pods get the
+// same default readiness probe and preStop hook. If a WebApp has a drainTimeout, the peer adds a
+// finalizer, which it removes as soon as the WebApp is deleted. The peer strips managedFields from
+// its cache and ignores its own status updates. It does not implement spec.template, draining,
+// Events or ApplicationRoutes.
 package main
 
 import (
@@ -81,7 +82,7 @@ func (r reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.R
 		controllerutil.RemoveFinalizer(app, v1alpha1.Finalizer)
 		return ctrl.Result{}, client.IgnoreNotFound(r.Update(ctx, app))
 	}
-	if controllerutil.AddFinalizer(app, v1alpha1.Finalizer) {
+	if timeout := app.Spec.DrainTimeout; timeout != nil && timeout.Duration > 0 && controllerutil.AddFinalizer(app, v1alpha1.Finalizer) {
 		if err := r.Update(ctx, app); err != nil {
 			return ctrl.Result{}, err
 		}

@@ -48,7 +48,7 @@ func TestSituations(t *testing.T) {
 			want:    []string{`blocked: ConfigMap "settings" does not exist`, fixTheCause},
 		},
 		"undecodable": {
-			arrange: func(f *e2e.Fixture) { f.CreateApp(); f.Corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`) },
+			arrange: func(f *e2e.Fixture) { f.CreateApp(); f.CorruptApp("1") },
 			want: []string{
 				`blocked: /spec/drainTimeout is "1": `,
 				`→ kubectl patch webapps.platform.tejo.dev web --namespace=$ns --type=json -p '`,
@@ -231,7 +231,7 @@ webhooks:
 func deleteWhatIsHeld(f *e2e.Fixture) {
 	f.CreateApp()
 	f.WaitForCondition("Ready", "True Available")
-	patch := []byte(`[{"op":"add","path":"/metadata/finalizers/-","value":"example.com/backup"}]`)
+	patch := []byte(`[{"op":"add","path":"/metadata/finalizers","value":["example.com/backup"]}]`)
 	_, err := f.WebApps.Patch(f.Context(), "web", types.JSONPatchType, patch, metav1.PatchOptions{})
 	f.Must(err)
 	f.Must(f.WebApps.Delete(f.Context(), "web", metav1.DeleteOptions{}))

@@ -38,7 +38,7 @@ func TestUntrustedText(t *testing.T) {
 		check(path, text, 4096)
 	}
 
-	f.Corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"\r`+strings.Repeat("x", 40_000)+`"`)
+	f.CorruptApp("\r" + strings.Repeat("x", 40_000))
 	f.WaitForEvent("Undecodable") // which follows a successful status write
 	events, err := f.Kube.CoreV1().Events(f.Namespace).List(t.Context(), metav1.ListOptions{})
 	f.Must(err)

@@ -39,7 +39,7 @@ scrape_configs:
 	f.ApplyWebApp("stray", "steadwatch.tejo.dev/shard: green", "")
 	f.CreateApp()
 	f.WaitForCondition("Ready", "True Available")
-	f.Corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
+	f.CorruptApp("1")
 
 	// What some panels must show, as patterns for the result of e2e.QueryPrometheus. All others need at least one number.
 	want := map[string]string{

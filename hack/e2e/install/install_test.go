@@ -79,7 +79,7 @@ func expectNothingForbidden(f *e2e.Fixture, p *e2e.Process, metrics string) {
 // request that it needs a permission for.
 func tryEverything(f *e2e.Fixture, p *e2e.Process, listsSecrets bool) {
 	f.Helper()
-	f.CreateApp(func(s *v1alpha1.WebAppSpec) { s.Port = 80 })
+	f.CreateApp(e2e.DrainForAnHour, func(s *v1alpha1.WebAppSpec) { s.Port = 80 })
 	f.WaitForCondition("Progressing", "True RollingOut")
 	expectPodExplained(f, p)
 	f.RollOut()
@@ -97,7 +97,7 @@ func tryEverything(f *e2e.Fixture, p *e2e.Process, listsSecrets bool) {
 		return e2e.NotFound(f.GatewayAPI().ListenerSets(f.Namespace).Get(f.Context(), "web", metav1.GetOptions{}))
 	})
 
-	f.Corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
+	f.CorruptApp("1")
 	f.WaitForEvent("Available")
 	f.WaitForEvent("Undecodable")
 	f.Must(f.WebApps.Delete(f.Context(), "web", metav1.DeleteOptions{}))

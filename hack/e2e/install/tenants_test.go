@@ -64,7 +64,7 @@ func TestAlertsOfAMissingNamespace(t *testing.T) {
 	f.Must(f.Kube.CoreV1().Namespaces().Delete(t.Context(), "team-b", metav1.DeleteOptions{}))
 	f.CreateRoute("web", "", "shop")
 	f.CreateApp()
-	f.Corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
+	f.CorruptApp("1")
 	p := f.RunInstalled("steadwatch")
 	poll.Eventually(t, "the status code of /readyz", func() error {
 		response, err := http.Get("http://" + p.HealthAddress + "/readyz")

@@ -12,7 +12,7 @@ func TestConvergesAndThenWritesNothing(t *testing.T) {
 	f.StartControllers()
 	f.CreateApp()
 	f.WaitForCondition("Ready", "False RollingOut")
-	f.ExpectWrites("PATCH webapps/web 200", "PATCH deployments/web 201", "PATCH services/web 201", "PUT webapps/web/status 200")
+	f.ExpectWrites("PATCH deployments/web 201", "PATCH services/web 201", "PUT webapps/web/status 200")
 	f.RollOut()
 	f.WaitForCondition("Ready", "True Available")
 	f.WaitForCondition("Progressing", "False Available")

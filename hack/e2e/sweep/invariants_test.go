@@ -70,10 +70,10 @@ func (s sweepObjects) isReady() bool {
 	return route != nil && isTrueFor(route, route.Status.Conditions, "Ready")
 }
 
-// checkDrain requires that a WebApp outlives the pods that it owns.
+// checkDrain requires that a WebApp with a drainTimeout outlives the pods that it owns.
 func checkDrain(before, after sweepObjects) error {
 	app, d := before.app(), after.deployment()
-	if app == nil || after.app() != nil || d == nil || !metav1.IsControlledBy(d, app) {
+	if app == nil || app.Spec.DrainTimeout == nil || after.app() != nil || d == nil || !metav1.IsControlledBy(d, app) {
 		return nil
 	}
 	if *d.Spec.Replicas > 0 || d.Status.Replicas > 0 || ptr.Deref(d.Status.TerminatingReplicas, 0) > 0 {

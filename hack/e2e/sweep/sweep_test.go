@@ -60,6 +60,7 @@ func appScenarios() map[string]sweepSteps {
 	config := sweep.Step{Apply: "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}}"}
 	editConfig := sweep.Step{Patch: "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {a: b}}", Want: app(wantReady)}
 	create := sweep.Step{Apply: app(`spec: {image: "web:1", replicas: 1, configRef: web, drainTimeout: 1h}`), Want: app(wantReady)}
+	createWithoutDrain := sweep.Step{Apply: app(`spec: {image: "web:1", replicas: 1, configRef: web}`), Want: app(wantReady)}
 	remove := sweep.Step{Delete: app(""), Gone: app("") + "\n---\n{apiVersion: apps/v1, kind: Deployment}"}
 	orphan := sweep.Step{Delete: app(""), Propagation: metav1.DeletePropagationOrphan, Gone: app("")}
 	newImage, oldImage, scale := patch(`{image: "web:2"}`), patch(`{image: "web:1"}`), patch(`{replicas: 2}`)
@@ -72,6 +73,9 @@ func appScenarios() map[string]sweepSteps {
 		"delete": faultsIn(sweepSteps{config, create}, remove, create),
 		"orphan": faultsIn(sweepSteps{config, create}, orphan, create),
 		"adopt":  faultsIn(sweepSteps{config, create, orphan}, create, editConfig),
+
+		"without-drain": faultsIn(sweepSteps{config}, createWithoutDrain, remove),
+		"drop-drain":    faultsIn(sweepSteps{config, create}, patch(`{drainTimeout: null}`), remove),
 	}
 }
 

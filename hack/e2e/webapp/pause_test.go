@@ -98,7 +98,7 @@ func TestPausedWebAppIsDrainedWhenItIsDeleted(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	p := f.RunBinary(f.KubeconfigOf(f.ControlPlane.Config()))
-	f.CreateApp(drainForAnHour)
+	f.CreateApp(e2e.DrainForAnHour)
 	f.RollOut()
 	f.WaitForCondition("Ready", "True Available")
 	setPauseAnnotation(f, `"incident 7"`)

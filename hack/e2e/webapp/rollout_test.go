@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
@@ -24,8 +25,9 @@ func TestRollouts(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, test := range map[string]func(*e2e.Fixture){
-		"the default preStop hook is restricted, and ends within the drain": checkDefaultPreStopHook,
-		"a full quota fails a rollout only at its deadline":                 checkRolloutUnderFullQuota,
+		"the default preStop hook is restricted":                        checkDefaultPreStopHook,
+		"a WebApp is deleted like a Deployment, without the controller": checkDeletionWithoutDrain,
+		"a full quota fails a rollout only at its deadline":             checkRolloutUnderFullQuota,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -50,11 +52,33 @@ func checkDefaultPreStopHook(f *e2e.Fixture) {
 	f.Must(err)
 	pod := pods.Items[0].Spec
 	f.Check("the lifecycle of a pod", e2e.Equal(e2e.ToJSON(pod.Containers[0].Lifecycle), `{"preStop":{"sleep":{"seconds":5}}}`))
-	// The hook counts against the grace period.
-	gracePeriod := time.Duration(*pod.TerminationGracePeriodSeconds) * time.Second
-	if drain := f.GetApp().Spec.DrainTimeout.Duration; gracePeriod > drain {
-		f.Errorf("got the drainTimeout %s, want at least the grace period, %s", drain, gracePeriod)
+}
+
+// The kubelet runs the preStop hook of a pod that is deleted with a grace period. kwok removes such a pod at once, so the
+// test watches for the first version of each pod that has a deletionTimestamp.
+func checkDeletionWithoutDrain(f *e2e.Fixture) {
+	f.ApplyWebApp("web", "", "replicas: 2, template: {spec: {terminationGracePeriodSeconds: 45, containers: [{name: app}]}}")
+	f.WaitForCondition("Ready", "True Available")
+	f.StopControllers()
+	pods, err := f.Kube.CoreV1().Pods(f.Namespace).Watch(f.Context(), metav1.ListOptions{TimeoutSeconds: new(int64(180))})
+	f.Must(err)
+	defer pods.Stop()
+
+	f.Must(f.WebApps.Delete(f.Context(), "web", metav1.DeleteOptions{}))
+
+	f.Check("the WebApp", e2e.NotFound(f.WebApps.Get(f.Context(), "web", metav1.GetOptions{})))
+	for terminating := sets.New[string](); terminating.Len() < 2; {
+		pod, ok := (<-pods.ResultChan()).Object.(*corev1.Pod)
+		if !ok {
+			f.Fatalf("got the terminating pods %v, want 2", terminating)
+		}
+		if pod.DeletionTimestamp != nil && !terminating.Has(pod.Name) {
+			terminating.Insert(pod.Name)
+			f.Check("the grace period", e2e.Equal(*pod.DeletionGracePeriodSeconds, 45))
+			f.Check("the lifecycle", e2e.Equal(e2e.ToJSON(pod.Spec.Containers[0].Lifecycle), `{"preStop":{"sleep":{"seconds":5}}}`))
+		}
 	}
+	poll.Eventually(f, "the Service to be gone", func() error { return e2e.NotFound(f.Services().Get(f.Context(), "web", metav1.GetOptions{})) })
 }
 
 func checkRolloutUnderFullQuota(f *e2e.Fixture) {

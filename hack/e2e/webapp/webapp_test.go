@@ -21,6 +21,7 @@ import (
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 )
 
@@ -190,13 +191,51 @@ func startDrain(f *e2e.Fixture) {
 	f.ExpectWrites("PATCH deployments/web 200", "PUT webapps/web/status 200")
 }
 
-func drainForAnHour(s *v1alpha1.WebAppSpec) { s.DrainTimeout = &metav1.Duration{Duration: time.Hour} }
+func TestFinalizerFollowsTheDrainTimeout(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	f.StartControllers()
+	f.CreateApp()
+	const drain = `["platform.tejo.dev/drain"]`
+	for _, step := range []settingsStep{
+		{`{}`, "null"},
+		{`{"drainTimeout": "1m"}`, drain},
+		{`{"drainTimeout": "0s"}`, "null"},
+		{`{"drainTimeout": "1h"}`, drain},
+		{`{"drainTimeout": null, "image": "web:2"}`, "null"},
+	} {
+		f.PatchApp(step.patch)
+		f.WaitForCondition("Ready", "False RollingOut") // for the new generation
+		f.Check("the finalizers after "+step.patch, e2e.Equal(e2e.ToJSON(f.GetApp().Finalizers), step.want))
+	}
+	f.WaitForDeployment("the image from the last step", e2e.HasImage("web:2"))
+}
+
+// Earlier versions of the CRD had a default, which the API server has stored in each WebApp.
+func TestStoredDefaultOfTheDrainTimeoutIsKept(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+	current := e2e.ReadFile(t, "../../../manifests/crd/platform.tejo.dev_webapps.yaml")
+	const field = "\n              drainTimeout:\n"
+	f.Must(f.ControlPlane.Apply(t.Context(), []byte(strings.Replace(current, field, field+"                default: 30s\n", 1))))
+	f.ApplyWebApp("web", "", "")
+	f.Must(f.ControlPlane.Apply(t.Context(), []byte(current)))
+	poll.Eventually(t, "the API server to drop the default", func() error {
+		probe := &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Name: "probe"}, Spec: v1alpha1.WebAppSpec{Image: "web:1"}}
+		probe, err := f.WebApps.Create(t.Context(), probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return errors.Join(err, e2e.Equal(probe.Spec.DrainTimeout, nil))
+	})
+
+	f.ApplyWebApp("web", "", "replicas: 2")
+
+	f.Check("the drainTimeout", e2e.Equal(e2e.ToJSON(f.GetApp().Spec.DrainTimeout), `"30s"`))
+}
 
 func TestDrainEndsWhenThePodsAreGone(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	f.StartControllers()
-	f.CreateApp(drainForAnHour)
+	f.CreateApp(e2e.DrainForAnHour)
 	startDrain(f)
 	f.RollOut()
 	f.WaitUntilAppIsGone()
@@ -215,7 +254,7 @@ func TestDrainEndsAfterTheTimeout(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	f.StartControllers()
-	f.CreateApp(drainForAnHour)
+	f.CreateApp(e2e.DrainForAnHour)
 	startDrain(f)
 
 	// The timeout is shortened only now, so that the steps above may take any time.
@@ -233,7 +272,7 @@ func TestOrphansAreNotDrained(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	f.StartControllers()
-	f.CreateApp()
+	f.CreateApp(e2e.DrainForAnHour)
 	f.WaitForCondition("Ready", "False RollingOut")
 	f.Must(f.WebApps.Delete(t.Context(), "web", metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationOrphan)}))
 	poll.Eventually(t, "our finalizer to be gone", func() error { return e2e.Equal(e2e.ToJSON(f.GetApp().Finalizers), `["orphan"]`) })
@@ -266,7 +305,7 @@ func TestReleasedDeploymentIsNotDrained(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	f.StartControllers()
-	f.CreateApp()
+	f.CreateApp(e2e.DrainForAnHour)
 	f.WaitForCondition("Ready", "False RollingOut")
 	f.Settle()
 	release := sync.OnceFunc(func() {
@@ -288,7 +327,7 @@ func TestDrainFails(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	f.StartControllers()
-	f.CreateApp()
+	f.CreateApp(e2e.DrainForAnHour)
 	f.WaitForCondition("Ready", "False RollingOut")
 	f.SetFault(func(r *http.Request) error {
 		if e2e.IsPatchOf(r, "deployments/web") {
@@ -367,7 +406,7 @@ func TestUndecodableWebApp(t *testing.T) {
 
 	// First case: a WebApp that was never decoded successfully.
 	f.CreateApp()
-	f.Corrupt(`"drainTimeout":"30s"`, `"drainTimeout":"1"`)
+	f.CorruptApp("1")
 	f.StartControllers()
 	message := waitForReport()
 	t.Log(message)
@@ -388,7 +427,7 @@ func TestUndecodableWebApp(t *testing.T) {
 	f.Settle()
 	f.StopControllers()
 	f.PatchApp(`{"image": "web:2"}`)
-	f.Corrupt(`"drainTimeout":"20s"`, `"drainTimeout":"2"`)
+	f.CorruptApp("2")
 	f.StartControllers()
 	waitForReport()
 	f.ExpectOneStatusPatch("webapps/web")

@@ -7,8 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Finalizer is the finalizer that the controller adds to every WebApp. It delays the deletion of
-// the WebApp until its pods have terminated or spec.drainTimeout has passed.
+// Finalizer is the finalizer of a WebApp whose spec.drainTimeout is greater than zero. It delays
+// the deletion of the WebApp until its pods have terminated or that timeout has passed.
 const Finalizer = "platform.tejo.dev/drain"
 
 // WebApp runs a stateless web application. The controller creates a Deployment and a Service with
@@ -162,14 +162,15 @@ type WebAppSpec struct {
 	// +optional
 	Template *corev1.PodTemplateSpec `json:"template,omitempty"`
 
-	// drainTimeout is the maximum time to wait for the pods to terminate when the WebApp is
-	// deleted. After this time, the WebApp is removed even if pods are still running. It does not
-	// extend the terminationGracePeriodSeconds of the pods. Must be between 0s (do not wait) and
-	// 24h. Defaults to 30s.
+	// drainTimeout makes the deletion of the WebApp wait until its pods have terminated, for at
+	// most this time. The WebApp then has a finalizer, so its deletion needs a running controller.
+	// The timeout does not extend the terminationGracePeriodSeconds of the pods. Must not exceed
+	// 24h.
+	//
+	// If not specified or 0s, the WebApp has no finalizer and is deleted like a Deployment. It is
+	// gone at once, and its pods terminate afterward with their usual grace period.
 	//
 	// +optional
-	// +default="30s"
-	// +kubebuilder:default="30s"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,4}([.][0-9]{1,9})?h|[0-9]{1,6}([.][0-9]{1,9})?m|[0-9]{1,8}([.][0-9]{1,9})?(s|ms|us|ns))+$') && duration(self) <= duration('24h')",message="drainTimeout must be a duration with a unit, such as 30s, 5m or 1h30m, and must not exceed 24h. The unit d (days) is not supported"
