@@ -112,6 +112,25 @@ spec:
                 x-kubernetes-validations:
                 - message: at least one backend needs a weight above 0
                   rule: self.exists(b, !has(b.weight) || b.weight > 0)
+              commonLabels:
+                additionalProperties:
+                  description: |-
+                    LabelValue is the value of a label. It has at most 63 letters, digits, '-', '_' and '.'. Unless
+                    it is empty, it starts and ends with a letter or a digit.
+                  maxLength: 63
+                  pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                  type: string
+                description: commonLabels are additional labels to set on the HTTPRoute
+                  and the ListenerSet.
+                maxProperties: 64
+                type: object
+                x-kubernetes-validations:
+                - message: each key must be a valid label key, such as team or example.com/cost-center
+                  rule: self.all(key, !format.qualifiedName().validate(key).hasValue())
+                - message: the label app.kubernetes.io/managed-by and labels with
+                    the prefix steadwatch.tejo.dev/ are reserved for the controller.
+                    Remove these labels
+                  rule: self.all(key, key != 'app.kubernetes.io/managed-by' && !key.startsWith('steadwatch.tejo.dev/'))
               gateway:
                 description: |-
                   gateway is the Gateway that the route attaches to. Defaults to the Gateway that is specified

@@ -83,6 +83,28 @@ spec:
               seconds. The hook is not added if the container already has a preStop hook, or if the pod's
               terminationGracePeriodSeconds is 5 or less.
             properties:
+              commonLabels:
+                additionalProperties:
+                  description: |-
+                    LabelValue is the value of a label. It has at most 63 letters, digits, '-', '_' and '.'. Unless
+                    it is empty, it starts and ends with a letter or a digit.
+                  maxLength: 63
+                  pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                  type: string
+                description: |-
+                  commonLabels are additional labels to set on the Deployment and the Service. They are not
+                  added to selectors or pods, so changing them triggers no rollout. To label the pods, use
+                  template.metadata.labels. On the Service, service.labels takes precedence.
+                maxProperties: 64
+                type: object
+                x-kubernetes-validations:
+                - message: each key must be a valid label key, such as team or example.com/cost-center
+                  rule: self.all(key, !format.qualifiedName().validate(key).hasValue())
+                - message: the labels platform.tejo.dev/webapp, app.kubernetes.io/name
+                    and app.kubernetes.io/managed-by, and labels with the prefix steadwatch.tejo.dev/
+                    are reserved for the controller. Remove these labels
+                  rule: self.all(key, !(key in ['platform.tejo.dev/webapp', 'app.kubernetes.io/name',
+                    'app.kubernetes.io/managed-by']) && !key.startsWith('steadwatch.tejo.dev/'))
               configRef:
                 description: |-
                   configRef is the name of a ConfigMap in the same namespace. The keys of the ConfigMap become

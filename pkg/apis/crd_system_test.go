@@ -5,6 +5,7 @@ package apis_test
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"os"
 	"strings"
@@ -165,11 +166,12 @@ func TestWebAppSchema(t *testing.T) {
 	})
 }
 
+const minimalRouteSpec = `"hostnames":["a.example.com"],"backends":[{"service":"s","port":80}]`
+
 func TestApplicationRouteSchema(t *testing.T) {
 	const invalidTimeout = "timeout must be a duration with a unit, such as 500ms, 2s or 1m30s, and must be between 1ms and 24h"
-	const minimalSpec = `"hostnames":["a.example.com"],"backends":[{"service":"s","port":80}]`
 	kind := networking.SchemeGroupVersion.WithKind("ApplicationRoute")
-	runSchemaCases[networking.ApplicationRoute](t, kind, minimalSpec, map[string]schemaCase{
+	runSchemaCases[networking.ApplicationRoute](t, kind, minimalRouteSpec, map[string]schemaCase{
 		"the guide's route": {
 			reason: "it uses weights, TLS and a timeout",
 			spec: `"backends":[{"service":"checkout","port":8080,"weight":90},
@@ -244,6 +246,40 @@ func TestApplicationRouteSchema(t *testing.T) {
 			spec:          `"tlsSecret":"a","gateway":{"name":"x","sectionName":"https"}`,
 			wantRejection: "mutually exclusive",
 		},
+	})
+}
+
+func TestCommonLabelsSchema(t *testing.T) {
+	labels := func(members string) string { return `"commonLabels":{` + members + `}` }
+	longest := func(count int) string {
+		var members []string
+		for i := range count {
+			members = append(members, fmt.Sprintf(`"%s/%063d":"%063[2]d"`, strings.Repeat("a", 253), i))
+		}
+		return labels(strings.Join(members, ","))
+	}
+	const reserved, badKey = "reserved for the controller", "must be a valid label key"
+	cases := map[string]schemaCase{
+		"usual":           {reason: "these are valid labels", spec: labels(`"team":"a","example.com/Cost_center":""`)},
+		"at the limits":   {reason: "the rules must fit CEL's budget", spec: longest(64)},
+		"too many":        {reason: "the controller caches them", spec: longest(65), wantRejection: "at most 64"},
+		"key with space":  {reason: "no child can have it", spec: labels(`"a b":"a"`), wantRejection: badKey},
+		"empty key":       {reason: "no child can have it", spec: labels(`"":"a"`), wantRejection: badKey},
+		"long key":        {reason: "no child can have it", spec: labels(`"` + strings.Repeat("a", 64) + `":"a"`), wantRejection: badKey},
+		"value with @":    {reason: "no child can have it", spec: labels(`"owner":"a@b"`), wantRejection: "spec.commonLabels.owner"},
+		"long value":      {reason: "no child can have it", spec: labels(`"a":"` + strings.Repeat("a", 64) + `"`), wantRejection: "63"},
+		"number":          {reason: "it breaks the string", spec: labels(`"a":1`), wantRejection: "spec.commonLabels.a"},
+		"shard":           {reason: "it would hide the child", spec: labels(`"steadwatch.tejo.dev/shard":"a"`), wantRejection: reserved},
+		"a label of ours": {reason: "it would be ignored", spec: labels(`"app.kubernetes.io/managed-by":"a"`), wantRejection: reserved},
+	}
+	t.Run("ApplicationRoute", func(t *testing.T) {
+		runSchemaCases[networking.ApplicationRoute](t, networking.SchemeGroupVersion.WithKind("ApplicationRoute"), minimalRouteSpec, cases)
+	})
+	for _, key := range []string{"platform.tejo.dev/webapp", "app.kubernetes.io/name"} {
+		cases[key] = schemaCase{reason: "it would be ignored", spec: labels(`"` + key + `":"a"`), wantRejection: reserved}
+	}
+	t.Run("WebApp", func(t *testing.T) {
+		runSchemaCases[platform.WebApp](t, platform.SchemeGroupVersion.WithKind("WebApp"), `"image":"web"`, cases)
 	})
 }
 

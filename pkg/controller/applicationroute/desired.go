@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
@@ -16,8 +17,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 )
 
-func commonLabels() map[string]string {
-	return map[string]string{"app.kubernetes.io/managed-by": "steadwatch"}
+// childLabels returns the labels for the HTTPRoute and the ListenerSet of route.
+func childLabels(route *v1alpha1.ApplicationRoute) labels.Set {
+	return labels.Merge(route.Spec.CommonLabels, labels.Set{"app.kubernetes.io/managed-by": "steadwatch"})
 }
 
 // desiredHTTPRoute returns the apply configuration for the HTTPRoute of route.
@@ -37,7 +39,7 @@ func desiredHTTPRoute(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName
 	for _, h := range route.Spec.Hostnames {
 		spec.WithHostnames(gatewayv1.Hostname(h))
 	}
-	return gatewayv1ac.HTTPRoute(route.Name, route.Namespace).WithLabels(commonLabels()).WithSpec(spec)
+	return gatewayv1ac.HTTPRoute(route.Name, route.Namespace).WithLabels(childLabels(route)).WithSpec(spec)
 }
 
 // desiredParent returns the parent reference for the HTTPRoute of route. The parent is the route's
@@ -99,7 +101,7 @@ func desiredListenerSet(route *v1alpha1.ApplicationRoute, gateway cache.ObjectNa
 			WithTLS(gatewayv1ac.ListenerTLSConfig().WithMode(gatewayv1.TLSModeTerminate).WithCertificateRefs(certificate)).
 			WithAllowedRoutes(gatewayv1ac.AllowedRoutes().WithNamespaces(sameNamespace)))
 	}
-	return gatewayv1ac.ListenerSet(route.Name, route.Namespace).WithLabels(commonLabels()).WithSpec(spec)
+	return gatewayv1ac.ListenerSet(route.Name, route.Namespace).WithLabels(childLabels(route)).WithSpec(spec)
 }
 
 // listenerName returns a unique listener name for hostname. A listener name cannot contain "*", so

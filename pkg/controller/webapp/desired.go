@@ -32,8 +32,16 @@ const (
 
 func selector(name string) labels.Set { return labels.Set{webAppLabel: name} }
 
-func commonLabels(name string) labels.Set {
+// ownLabels returns the labels that the controller sets on the children and the pods of a WebApp.
+func ownLabels(name string) labels.Set {
 	return labels.Set{webAppLabel: name, "app.kubernetes.io/name": name, "app.kubernetes.io/managed-by": "steadwatch"}
+}
+
+// childLabels returns the labels for the Deployment and the Service of app. The labels of app
+// itself are not copied, because Argo CD and "kubectl apply --prune" would then take the children
+// for objects that they have applied.
+func childLabels(app *v1alpha1.WebApp) labels.Set {
+	return labels.Merge(app.Spec.CommonLabels, ownLabels(app.Name))
 }
 
 // desiredDeployment returns the apply configuration for the Deployment of app. configHash is stored
@@ -43,7 +51,7 @@ func desiredDeployment(app *v1alpha1.WebApp, configHash string) (*appsv1ac.Deplo
 	if err != nil {
 		return nil, err
 	}
-	template := corev1ac.PodTemplateSpec().WithLabels(commonLabels(app.Name)).WithSpec(pod)
+	template := corev1ac.PodTemplateSpec().WithLabels(ownLabels(app.Name)).WithSpec(pod)
 	if t := app.Spec.Template; t != nil {
 		template.WithAnnotations(t.Annotations).WithLabels(t.Labels)
 	}
@@ -58,7 +66,7 @@ func desiredDeployment(app *v1alpha1.WebApp, configHash string) (*appsv1ac.Deplo
 	if err := convert(app.Spec.Strategy, &spec.Strategy); err != nil {
 		return nil, fmt.Errorf("convert spec.strategy: %w", err)
 	}
-	return appsv1ac.Deployment(app.Name, app.Namespace).WithLabels(commonLabels(app.Name)).WithSpec(spec), nil
+	return appsv1ac.Deployment(app.Name, app.Namespace).WithLabels(childLabels(app)).WithSpec(spec), nil
 }
 
 // desiredPod returns the pod spec for the Deployment of a WebApp. It starts from spec.template, and
@@ -174,7 +182,7 @@ func desiredService(app *v1alpha1.WebApp) (*corev1ac.ServiceApplyConfiguration, 
 	if err := convert(servicePorts(app.Spec), &spec.Ports); err != nil {
 		return nil, fmt.Errorf("convert spec.ports: %w", err)
 	}
-	service := corev1ac.Service(app.Name, app.Namespace).WithLabels(commonLabels(app.Name)).WithSpec(spec)
+	service := corev1ac.Service(app.Name, app.Namespace).WithLabels(childLabels(app)).WithSpec(spec)
 	if s := app.Spec.Service; s != nil {
 		service.WithLabels(s.Labels).WithAnnotations(s.Annotations)
 		if s.Type != "" {

@@ -17,6 +17,27 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
+// The CRD rejects the reserved keys, but a stored WebApp can be older than the CRD.
+func TestCommonLabelsReachOnlyTheMetadataOfChildren(t *testing.T) {
+	app := newApp(`{commonLabels: {team: a, tier: b, platform.tejo.dev/webapp: other}, service: {labels: {tier: c}}}`)
+	app.Labels = map[string]string{"app.kubernetes.io/instance": "argo"}
+	plain := newApp(`{}`)
+	deployment, err1 := desiredDeployment(app, "")
+	plainDeployment, err2 := desiredDeployment(plain, "")
+	service, err3 := desiredService(app)
+	plainService, err4 := desiredService(plain)
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
+		t.Fatal(err)
+	}
+
+	if diff := cmp.Diff(plainDeployment.WithLabels(map[string]string{"team": "a", "tier": "b"}), deployment); diff != "" {
+		t.Errorf("Deployment (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff(plainService.WithLabels(map[string]string{"team": "a", "tier": "c"}), service); diff != "" {
+		t.Errorf("Service (-want +got):\n%s", diff)
+	}
+}
+
 func TestPortsAndTheReadinessProbeFollowTheSpec(t *testing.T) {
 	template := func(ports ...string) string {
 		return `template: {spec: {containers: [{name: a, ports: [` + strings.Join(ports, ", ") + `]}]}}`

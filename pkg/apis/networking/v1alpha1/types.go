@@ -84,7 +84,22 @@ type ApplicationRouteSpec struct {
 	//
 	// +optional
 	Gateway *GatewayReference `json:"gateway,omitempty"`
+
+	// commonLabels are additional labels to set on the HTTPRoute and the ListenerSet.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	// +kubebuilder:validation:XValidation:rule="self.all(key, !format.qualifiedName().validate(key).hasValue())",message="each key must be a valid label key, such as team or example.com/cost-center"
+	// +kubebuilder:validation:XValidation:rule="self.all(key, key != 'app.kubernetes.io/managed-by' && !key.startsWith('steadwatch.tejo.dev/'))",message="the label app.kubernetes.io/managed-by and labels with the prefix steadwatch.tejo.dev/ are reserved for the controller. Remove these labels"
+	CommonLabels map[string]LabelValue `json:"commonLabels,omitempty"`
 }
+
+// LabelValue is the value of a label. It has at most 63 letters, digits, '-', '_' and '.'. Unless
+// it is empty, it starts and ends with a letter or a digit.
+//
+// +kubebuilder:validation:MaxLength=63
+// +kubebuilder:validation:Pattern=`^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$`
+type LabelValue = string
 
 // Backend identifies a port of a Service in the route's namespace.
 type Backend struct {

@@ -99,6 +99,13 @@ func (in *ApplicationRouteSpec) DeepCopyInto(out *ApplicationRouteSpec) {
 		*out = new(GatewayReference)
 		**out = **in
 	}
+	if in.CommonLabels != nil {
+		in, out := &in.CommonLabels, &out.CommonLabels
+		*out = make(map[string]string, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val
+		}
+	}
 	return
 }
 

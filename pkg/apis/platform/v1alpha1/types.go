@@ -124,6 +124,16 @@ type WebAppSpec struct {
 	// +optional
 	Service *Service `json:"service,omitempty"`
 
+	// commonLabels are additional labels to set on the Deployment and the Service. They are not
+	// added to selectors or pods, so changing them triggers no rollout. To label the pods, use
+	// template.metadata.labels. On the Service, service.labels takes precedence.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	// +kubebuilder:validation:XValidation:rule="self.all(key, !format.qualifiedName().validate(key).hasValue())",message="each key must be a valid label key, such as team or example.com/cost-center"
+	// +kubebuilder:validation:XValidation:rule="self.all(key, !(key in ['platform.tejo.dev/webapp', 'app.kubernetes.io/name', 'app.kubernetes.io/managed-by']) && !key.startsWith('steadwatch.tejo.dev/'))",message="the labels platform.tejo.dev/webapp, app.kubernetes.io/name and app.kubernetes.io/managed-by, and labels with the prefix steadwatch.tejo.dev/ are reserved for the controller. Remove these labels"
+	CommonLabels map[string]LabelValue `json:"commonLabels,omitempty"`
+
 	// strategy is the Deployment strategy that is used to replace existing pods with new pods.
 	//
 	// +optional
@@ -176,6 +186,13 @@ type WebAppSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]{1,4}([.][0-9]{1,9})?h|[0-9]{1,6}([.][0-9]{1,9})?m|[0-9]{1,8}([.][0-9]{1,9})?(s|ms|us|ns))+$') && duration(self) <= duration('24h')",message="drainTimeout must be a duration with a unit, such as 30s, 5m or 1h30m, and must not exceed 24h. The unit d (days) is not supported"
 	DrainTimeout *metav1.Duration `json:"drainTimeout,omitempty"`
 }
+
+// LabelValue is the value of a label. It has at most 63 letters, digits, '-', '_' and '.'. Unless
+// it is empty, it starts and ends with a letter or a digit.
+//
+// +kubebuilder:validation:MaxLength=63
+// +kubebuilder:validation:Pattern=`^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$`
+type LabelValue = string
 
 // Service specifies the type, labels and annotations of a WebApp's Service.
 type Service struct {

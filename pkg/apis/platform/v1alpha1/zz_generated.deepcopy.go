@@ -153,6 +153,13 @@ func (in *WebAppSpec) DeepCopyInto(out *WebAppSpec) {
 		*out = new(Service)
 		(*in).DeepCopyInto(*out)
 	}
+	if in.CommonLabels != nil {
+		in, out := &in.CommonLabels, &out.CommonLabels
+		*out = make(map[string]string, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val
+		}
+	}
 	if in.Strategy != nil {
 		in, out := &in.Strategy, &out.Strategy
 		*out = new(v1.DeploymentStrategy)

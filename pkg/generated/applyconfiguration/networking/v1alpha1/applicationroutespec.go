@@ -35,6 +35,8 @@ type ApplicationRouteSpecApplyConfiguration struct {
 	// gateway is the Gateway that the route attaches to. Defaults to the Gateway that is specified
 	// by the controller's --default-gateway flag.
 	Gateway *GatewayReferenceApplyConfiguration `json:"gateway,omitempty"`
+	// commonLabels are additional labels to set on the HTTPRoute and the ListenerSet.
+	CommonLabels map[string]string `json:"commonLabels,omitempty"`
 }
 
 // ApplicationRouteSpecApplyConfiguration constructs a declarative configuration of the ApplicationRouteSpec type for use with
@@ -87,5 +89,19 @@ func (b *ApplicationRouteSpecApplyConfiguration) WithTimeout(value v1.Duration) 
 // If called multiple times, the Gateway field is set to the value of the last call.
 func (b *ApplicationRouteSpecApplyConfiguration) WithGateway(value *GatewayReferenceApplyConfiguration) *ApplicationRouteSpecApplyConfiguration {
 	b.Gateway = value
+	return b
+}
+
+// WithCommonLabels puts the entries into the CommonLabels field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, the entries provided by each call will be put on the CommonLabels field,
+// overwriting an existing map entries in CommonLabels field with the same key.
+func (b *ApplicationRouteSpecApplyConfiguration) WithCommonLabels(entries map[string]string) *ApplicationRouteSpecApplyConfiguration {
+	if b.CommonLabels == nil && len(entries) > 0 {
+		b.CommonLabels = make(map[string]string, len(entries))
+	}
+	for k, v := range entries {
+		b.CommonLabels[k] = v
+	}
 	return b
 }

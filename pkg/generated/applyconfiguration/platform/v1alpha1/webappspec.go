@@ -58,6 +58,10 @@ type WebAppSpecApplyConfiguration struct {
 	Ports []ServicePortApplyConfiguration `json:"ports,omitempty"`
 	// service specifies the type, labels and annotations of the Service.
 	Service *ServiceApplyConfiguration `json:"service,omitempty"`
+	// commonLabels are additional labels to set on the Deployment and the Service. They are not
+	// added to selectors or pods, so changing them triggers no rollout. To label the pods, use
+	// template.metadata.labels. On the Service, service.labels takes precedence.
+	CommonLabels map[string]string `json:"commonLabels,omitempty"`
 	// strategy is the Deployment strategy that is used to replace existing pods with new pods.
 	Strategy *v1.DeploymentStrategy `json:"strategy,omitempty"`
 	// minReadySeconds is the minimum number of seconds for which a new pod must be ready, without
@@ -145,6 +149,20 @@ func (b *WebAppSpecApplyConfiguration) WithPorts(values ...*ServicePortApplyConf
 // If called multiple times, the Service field is set to the value of the last call.
 func (b *WebAppSpecApplyConfiguration) WithService(value *ServiceApplyConfiguration) *WebAppSpecApplyConfiguration {
 	b.Service = value
+	return b
+}
+
+// WithCommonLabels puts the entries into the CommonLabels field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, the entries provided by each call will be put on the CommonLabels field,
+// overwriting an existing map entries in CommonLabels field with the same key.
+func (b *WebAppSpecApplyConfiguration) WithCommonLabels(entries map[string]string) *WebAppSpecApplyConfiguration {
+	if b.CommonLabels == nil && len(entries) > 0 {
+		b.CommonLabels = make(map[string]string, len(entries))
+	}
+	for k, v := range entries {
+		b.CommonLabels[k] = v
+	}
 	return b
 }
 
