@@ -29,6 +29,12 @@ resources:
   limits:
     memory: 512Mi
 
+# Labels for every object of the chart, including the CRDs and the pods. They are never added to a selector.
+commonLabels: {}
+# Labels and annotations for the pods. podLabels takes precedence over commonLabels.
+podLabels: {}
+podAnnotations: {}
+
 # Scheduling, as in a PodSpec.
 nodeSelector: {}
 tolerations: []

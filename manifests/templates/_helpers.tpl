@@ -12,3 +12,17 @@ steadwatch{{ if . }}-shard-{{ . }}{{ end }}
   name: steadwatch
   namespace: {{ .Release.Namespace | quote }}
 {{- end }}
+
+{{/*
+The field "labels" of an object, or nothing if the object has no labels. The argument is a list of the root context and any number
+of dicts with the object's own labels. Later dicts take precedence, and all take precedence over the value commonLabels.
+*/}}
+{{- define "steadwatch.labels" -}}
+{{- $labels := dict }}
+{{- range prepend (rest .) (first .).Values.commonLabels }}
+  {{- range $key, $value := . }}
+    {{- $_ := set $labels $key $value }}
+  {{- end }}
+{{- end }}
+{{- with $labels }}labels: {{ toJson . }}{{ end }}
+{{- end }}

@@ -1,10 +1,14 @@
 {{- /*
-The generated CRDs of crd/, with one more annotation. It keeps them on uninstall, because deleting a CRD deletes all of
-its objects, and the applications with them. They are not in Helm's own directory crds/, which Helm never upgrades.
+The generated CRDs of crd/, with the value commonLabels and one more annotation. The annotation keeps them on uninstall,
+because deleting a CRD deletes all of its objects, and the applications with them. They are not in Helm's own directory
+crds/, which Helm never upgrades.
 */}}
 {{- range $path, $_ := .Files.Glob "crd/*.tejo.dev_*.yaml" }}
 {{- $crd := $.Files.Get $path | fromYaml }}
 {{- $_ := set $crd.metadata.annotations "helm.sh/resource-policy" "keep" }}
+{{- with $.Values.commonLabels }}
+  {{- $_ := set $crd.metadata "labels" . }}
+{{- end }}
 ---
 {{ toYaml $crd }}
 {{- end }}

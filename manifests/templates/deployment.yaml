@@ -7,8 +7,7 @@ kind: Deployment
 metadata:
   name: {{ $name }}
   namespace: {{ $.Release.Namespace | quote }}
-  labels:
-    app.kubernetes.io/name: {{ $name }}
+  {{- include "steadwatch.labels" (list $ (dict "app.kubernetes.io/name" $name)) | nindent 2 }}
 spec:
   replicas: {{ $.Values.replicas }}
   selector:
@@ -16,9 +15,13 @@ spec:
       app.kubernetes.io/name: {{ $name }}
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: {{ $name }}
-        app.kubernetes.io/part-of: steadwatch # selects the pods of all shards
+      {{- /* The label part-of selects the pods of all shards. */}}
+      {{- $selected := dict "app.kubernetes.io/name" $name "app.kubernetes.io/part-of" "steadwatch" }}
+      {{- include "steadwatch.labels" (list $ $.Values.podLabels $selected) | nindent 6 }}
+      {{- with $.Values.podAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       serviceAccountName: steadwatch
       terminationGracePeriodSeconds: {{ add $.Values.shutdownTimeoutSeconds 15 }} # leaves time to release the Lease

@@ -5,6 +5,7 @@ apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
   name: steadwatch-leases
+  {{- include "steadwatch.labels" (list $) | nindent 2 }}
 spec:
   priorityLevelConfiguration:
     name: leader-election

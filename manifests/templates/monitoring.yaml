@@ -4,10 +4,7 @@ kind: PodMonitor
 metadata:
   name: steadwatch
   namespace: {{ .Release.Namespace | quote }}
-  {{- with .Values.monitoring.labels }}
-  labels:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "steadwatch.labels" (list $ .Values.monitoring.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -21,22 +18,17 @@ kind: PrometheusRule
 metadata:
   name: steadwatch
   namespace: {{ .Release.Namespace | quote }}
-  {{- with .Values.monitoring.labels }}
-  labels:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "steadwatch.labels" (list $ .Values.monitoring.labels) | nindent 2 }}
 spec:
   {{- toYaml $alerts.spec | nindent 2 }}
 ---
 {{- /* Grafana's sidecar looks for the label grafana_dashboard. monitoring.labels can give it another value. */}}
-{{- $labels := mergeOverwrite (dict "grafana_dashboard" "1") (.Values.monitoring.labels | default dict) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: steadwatch-dashboard
   namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- toYaml $labels | nindent 4 }}
+  {{- include "steadwatch.labels" (list $ (dict "grafana_dashboard" "1") .Values.monitoring.labels) | nindent 2 }}
 data:
   steadwatch.json: {{ .Files.Get "monitoring/dashboard.json" | toJson }}
 {{- end }}

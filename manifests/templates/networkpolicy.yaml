@@ -6,6 +6,7 @@ kind: NetworkPolicy
 metadata:
   name: steadwatch
   namespace: {{ .Release.Namespace | quote }}
+  {{- include "steadwatch.labels" (list $) | nindent 2 }}
 spec:
   podSelector:
     matchLabels:

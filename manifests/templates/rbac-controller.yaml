@@ -3,6 +3,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: steadwatch
+  {{- include "steadwatch.labels" (list $) | nindent 2 }}
 rules:
 - apiGroups: [platform.tejo.dev, networking.tejo.dev]
   resources: [webapps, applicationroutes]
@@ -47,6 +48,7 @@ kind: RoleBinding
 metadata:
   name: steadwatch
   namespace: {{ $namespace | quote }}
+  {{- include "steadwatch.labels" (list $) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -60,6 +62,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: steadwatch
+  {{- include "steadwatch.labels" (list $) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -73,6 +76,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: steadwatch-gateways
+  {{- include "steadwatch.labels" (list $) | nindent 2 }}
 rules:
 - apiGroups: [gateway.networking.k8s.io]
   resources: [gateways, gatewayclasses]
@@ -82,6 +86,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: steadwatch-gateways
+  {{- include "steadwatch.labels" (list $) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

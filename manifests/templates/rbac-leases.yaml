@@ -4,6 +4,7 @@ kind: Role
 metadata:
   name: steadwatch-leases
   namespace: {{ .Release.Namespace | quote }}
+  {{- include "steadwatch.labels" (list $) | nindent 2 }}
 rules:
 # /debug/explain gets the Lease of whichever shard an object names, to say whether that shard is running.
 - apiGroups: [coordination.k8s.io]
@@ -23,6 +24,7 @@ kind: RoleBinding
 metadata:
   name: steadwatch-leases
   namespace: {{ .Release.Namespace | quote }}
+  {{- include "steadwatch.labels" (list $) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -38,8 +40,7 @@ kind: Role
 metadata:
   name: {{ $name }}
   namespace: {{ $.Release.Namespace | quote }}
-  labels:
-    app.kubernetes.io/name: {{ $name }}
+  {{- include "steadwatch.labels" (list $ (dict "app.kubernetes.io/name" $name)) | nindent 2 }}
 rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
@@ -55,8 +56,7 @@ kind: RoleBinding
 metadata:
   name: {{ $name }}
   namespace: {{ $.Release.Namespace | quote }}
-  labels:
-    app.kubernetes.io/name: {{ $name }}
+  {{- include "steadwatch.labels" (list $ (dict "app.kubernetes.io/name" $name)) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

@@ -3,8 +3,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: steadwatch-view
-  labels:
-    rbac.authorization.k8s.io/aggregate-to-view: "true"
+  {{- include "steadwatch.labels" (list $ (dict "rbac.authorization.k8s.io/aggregate-to-view" "true")) | nindent 2 }}
 rules:
 - apiGroups: [platform.tejo.dev, networking.tejo.dev]
   resources: [webapps, webapps/scale, applicationroutes]
@@ -14,8 +13,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: steadwatch-edit
-  labels:
-    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+  {{- include "steadwatch.labels" (list $ (dict "rbac.authorization.k8s.io/aggregate-to-edit" "true")) | nindent 2 }}
 rules:
 - apiGroups: [platform.tejo.dev] # ApplicationRoutes are opt-in: see the value rbac.routeEditors
   resources: [webapps, webapps/scale]
@@ -26,8 +24,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: steadwatch-edit-routes
-  labels:
-    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+  {{- include "steadwatch.labels" (list $ (dict "rbac.authorization.k8s.io/aggregate-to-edit" "true")) | nindent 2 }}
 rules:
 - apiGroups: [networking.tejo.dev]
   resources: [applicationroutes]

@@ -9,6 +9,14 @@
   {{- end }}
 {{- end }}
 
+{{- range $value := list "commonLabels" "podLabels" }}
+  {{- range $key, $_ := get $.Values $value | default dict }}
+    {{- if has $key (list "app.kubernetes.io/name" "app.kubernetes.io/part-of") }}
+      {{- fail (printf "%s: %s cannot be set, because the chart selects its pods by this label: remove it" $value $key) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
 {{- /* The flags that would break the installation, each with the reason and the way out. */}}
 {{- $refused := dict
   "namespaces"                "needs matching RBAC rules: set the value namespaces instead"

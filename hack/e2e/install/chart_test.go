@@ -61,17 +61,19 @@ func TestChartMatchesKustomize(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, x := range map[string]struct{ values, kustomization string }{
-		"defaults":   {"{}", "resources: [manifests]"},
-		"namespaces": {"namespaces: [team-a, team-b]", "resources: [manifests/namespaced]"},
-		"a shard and every option": {`
+	const everyOption = `
 shards: [blue]
 monitoring: {enabled: true}
 networkPolicy: {enabled: true}
 flowSchema: {enabled: true}
-rbac: {tlsSecrets: true, routeEditors: true}`, `
+rbac: {tlsSecrets: true, routeEditors: true}`
+	everyComponent := `
 resources: [manifests, manifests/shard, manifests/monitoring]
-components: [` + strings.Join(components, ", ") + `]`},
+components: [` + strings.Join(components, ", ") + `]`
+	for name, x := range map[string]struct{ values, kustomization string }{
+		"defaults":                 {"{}", "resources: [manifests]"},
+		"namespaces":               {"namespaces: [team-a, team-b]", "resources: [manifests/namespaced]"},
+		"a shard and every option": {everyOption, everyComponent},
 		"a shard in namespaces": {"{shards: [blue], namespaces: [team-a, team-b]}", `
 resources: [manifests/namespaced, manifests/shard]
 patches:
@@ -83,6 +85,18 @@ resources: [manifests, manifests/monitoring]
 patches:
 - target: {kind: PodMonitor|PrometheusRule|ConfigMap}
   patch: "{kind: any, metadata: {name: any, labels: {release: stack}}}"`},
+		"labels on every object": {`
+commonLabels: {team: platform, cost: "1", empty: ""}
+podLabels: {mesh: "off"}
+podAnnotations: {example.com/note: "true"}
+` + everyOption, everyComponent + `
+labels: [{pairs: {team: platform, cost: "1", empty: ""}, includeTemplates: true}]
+patches:
+- target: {kind: Deployment}
+  patch: |
+    {kind: any, metadata: {name: any}, spec: {template: {metadata: {labels: {mesh: "off"}, annotations: {example.com/note: "true"}}}}}`},
+		"labels with namespaces": {"{namespaces: [team-a, team-b], commonLabels: {team: a}}",
+			"resources: [manifests/namespaced]\nlabels: [{pairs: {team: a}, includeTemplates: true}]"},
 		"workload": {`
 replicas: 3
 shutdownTimeoutSeconds: 60
@@ -140,6 +154,10 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		"image.repository=a.b/c:v1":   "repository",
 		"image.tag=":                  "make image",
 		"shutdownTimeoutSeconds=0":    "shutdownTimeoutSeconds",
+
+		`commonLabels.app\.kubernetes\.io/name=a`: "commonLabels: app.kubernetes.io/name cannot be set.*: remove it",
+		`podLabels.app\.kubernetes\.io/part-of=a`: "podLabels: app.kubernetes.io/part-of cannot be set.*: remove it",
+		"podAnnotations.port=80":                  "podAnnotations",
 
 		"flags={--namespaces=a}":                      "flags: --namespaces=a .*: set the value namespaces instead",
 		"flags={--shard=a}":                           "flags: --shard=a .*: set the value shards instead",
