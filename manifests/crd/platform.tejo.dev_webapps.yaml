@@ -26,6 +26,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
+    - jsonPath: .spec.replicas
+      name: Desired
+      type: integer
     - jsonPath: .status.replicas
       name: Replicas
       type: integer
@@ -4032,12 +4035,14 @@ spec:
                 format: int64
                 type: integer
               readyReplicas:
+                default: 0
                 description: readyReplicas is the number of pods that are ready.
                 format: int32
                 maximum: 2147483647
                 minimum: 0
                 type: integer
               replicas:
+                default: 0
                 description: |-
                   replicas is the total number of pods in the Deployment, including pods that run an older
                   template.
@@ -4051,6 +4056,7 @@ spec:
                   subresource.
                 type: string
               updatedReplicas:
+                default: 0
                 description: updatedReplicas is the number of pods that run the current
                   template.
                 format: int32
