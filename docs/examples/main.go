@@ -35,8 +35,7 @@ func main() {
 	options := manager.NewOptions(name, flag.CommandLine)
 	billingURL := flag.String("billing-url", "http://billing", "base URL of the billing system")
 	billingSecret := flag.String("billing-secret", "", "name of the Secret in the namespace platform that holds the billing token")
-	klog.InitFlags(nil)
-	flag.Parse()
+	exitOnError(manager.InitProcess(options, flag.CommandLine))
 
 	m, err := manager.New(options)
 	exitOnError(err)

@@ -18,7 +18,7 @@ import (
 func TestDefaultOptions(t *testing.T) {
 	want := &Options{
 		Name:                 "test",
-		Version:              "dev",
+		Version:              buildVersion(), // depends on the module from which the test is run
 		HandleSignals:        true,
 		MaxResponseBytes:     8 << 20,
 		LeaseDuration:        30 * time.Second,
@@ -140,17 +140,17 @@ func TestLoadConfig(t *testing.T) {
 		{
 			name: "the kubeconfig gives the server and the namespace",
 			args: []string{"--kubeconfig=" + file},
-			want: result{"https://from-kubeconfig", "test/dev", "from-kubeconfig"},
+			want: result{"https://from-kubeconfig", "test/" + buildVersion(), "from-kubeconfig"},
 		},
 		{
 			name: "a flag overrides the namespace",
 			args: []string{"--kubeconfig=" + file, "--leader-election-namespace=from-flag"},
-			want: result{"https://from-kubeconfig", "test/dev", "from-flag"},
+			want: result{"https://from-kubeconfig", "test/" + buildVersion(), "from-flag"},
 		},
 		{
 			name:   "Config needs no kubeconfig",
 			config: &rest.Config{Host: "https://from-config"},
-			want:   result{"https://from-config", "test/dev", "default"},
+			want:   result{"https://from-config", "test/" + buildVersion(), "default"},
 		},
 	}
 	for _, test := range tests {
