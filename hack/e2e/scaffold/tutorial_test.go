@@ -2,6 +2,7 @@ package scaffold
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -74,18 +75,35 @@ func testInstallation(t *testing.T, dir string) {
 		control.KubeconfigFile(), filepath.Dir(controlplane.Binary(t, "kubectl")))
 	run := func(script string) string { return string(e2e.Output(t, e2e.Shell(t, dir, asAdmin+script))) }
 
-	run(`go build -o bin/ ./cmd/controller
+	run(`git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm first
+		go build -buildvcs=true -o bin/ ./cmd/controller
 		kubectl apply --server-side -k $OVERLAY
 		kubectl rollout status -n shop-system deployment/shop --timeout=3m
 		kubectl config view --flatten >bin/kubeconfig
 		kubectl config --kubeconfig=bin/kubeconfig set-credentials shop --token=$(kubectl create token -n shop-system shop)
 		kubectl config --kubeconfig=bin/kubeconfig set-context --current --user=shop`)
 	wantFailure(t, dir, asAdmin+"kubectl --kubeconfig=bin/kubeconfig get deployments -n kube-system", "Forbidden")
+	commit := strings.TrimSpace(run("git rev-parse --short=12 HEAD"))
+	if err := e2e.Contains(run("bin/controller --version"), "shop v0.0.0-", commit); err != nil {
+		t.Errorf("the version: %v", err)
+	}
+	wantFailure(t, dir, "GOMEMLIMIT= MEMORY_LIMIT=1Gi bin/controller", "MEMORY_LIMIT=1Gi: want a number of bytes")
+	if err := e2e.Contains(run("kubectl get -n shop-system pods -o yaml"), "topologySpreadConstraints", "MEMORY_LIMIT"); err != nil {
+		t.Errorf("the pods: %v", err)
+	}
+	run("kubectl wait -n shop-system poddisruptionbudget/shop --for=jsonpath={.status.disruptionsAllowed}=1 --timeout=3m")
+	checkRolesForUsers(t, dir, asAdmin)
+
 	args := run(`kubectl get -n shop-system deployment/shop -o 'jsonpath={.spec.template.spec.containers[0].args[*]}'`) +
-		" --kubeconfig=bin/kubeconfig --leader-election-namespace=shop-system" +
+		" --logging-format=json --kubeconfig=bin/kubeconfig --leader-election-namespace=shop-system" +
 		" --metrics-bind-address=0 --health-probe-bind-address=0 --debug-bind-address=0"
 	operator := exec.CommandContext(t.Context(), dir+"/bin/controller", strings.Fields(args)...)
-	operator.Dir, operator.Stderr = dir, t.Output()
+	log, err := os.Create(dir + "/bin/log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	operator.Dir, operator.Stderr = dir, io.MultiWriter(log, t.Output())
 	if err := operator.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -94,6 +112,9 @@ func testInstallation(t *testing.T, dir string) {
 		return e2e.Shell(t, dir, asAdmin+"kubectl get --ignore-not-found -f manifests/samples").Run()
 	})
 	run("kubectl apply -f manifests/samples; kubectl wait --for=condition=Ready --timeout=3m -f manifests/samples")
+	if err := e2e.Contains(e2e.ReadFile(t, log.Name()), `"msg":"Starting","version":"v0.0.0-`); err != nil {
+		t.Errorf("the log: %v", err)
+	}
 
 	wantFailure(t, dir, asAdmin+"make undeploy", "Nothing was deleted")
 	run("kubectl get -k $OVERLAY; kubectl get -f manifests/samples")
@@ -101,6 +122,19 @@ func testInstallation(t *testing.T, dir string) {
 	if left := run("kubectl get -k $OVERLAY --ignore-not-found -o name"); left != "namespace/shop-system\n" {
 		t.Errorf("got these objects after uninstalling, want only the namespace:\n%s", left)
 	}
+}
+
+// checkRolesForUsers checks what Kubernetes' own roles allow for each kind, after they were aggregated.
+func checkRolesForUsers(t *testing.T, dir, asAdmin string) {
+	e2e.Output(t, e2e.Shell(t, dir, asAdmin+`for role in view admin; do kubectl create rolebinding $role --clusterrole=$role --user=$role; done`))
+	poll.Eventually(t, "the permissions of users", func() error {
+		got, _ := e2e.Shell(t, dir, asAdmin+`for kind in websites previews zones; do
+			for question in "list $kind --as=view" "create $kind --as=view" "list $kind --as=admin" "create $kind --as=admin"; do
+				kubectl auth can-i $question || true
+			done
+		done`).Output()
+		return e2e.Equal(string(got), strings.Repeat("yes\nno\nyes\nyes\n", 3))
+	})
 }
 
 // wantFailure checks that a script fails, and that its output contains each of the given texts.
