@@ -24,7 +24,7 @@ const placeholder = "registry.example/steadwatch/controller"
 
 func main() {
 	image := flag.String("image", "", "REGISTRY/REPOSITORY[:TAG]; the default tag is the version")
-	version := flag.String("version", "", "the version, such as v1.2.3; the default is the image's tag, or dev")
+	version := flag.String("version", "", "the version, such as v1.2.3; the default is the image's tag, or the commit")
 	platforms := flag.String("platforms", "", "the platforms of the image, separated by spaces")
 	flag.Parse()
 	log.SetFlags(0)
@@ -48,13 +48,23 @@ type builder struct {
 }
 
 // newBuilder validates the image name and returns a builder. The image's tag defaults to the
-// version, and the version defaults to the tag. If neither is set, both are "dev".
+// version, and the version defaults to the tag. If neither is set, both name the current commit.
 func newBuilder(image, version string, platforms []string) (*builder, error) {
-	tag, err := name.NewTag(image, name.WithDefaultRegistry(""), name.WithDefaultTag(cmp.Or(version, "dev")))
+	tag, err := name.NewTag(image, name.WithDefaultRegistry(""), name.WithDefaultTag(cmp.Or(version, currentCommit())))
 	if err != nil || tag.RegistryStr() == "" {
 		return nil, fmt.Errorf("IMAGE=%s: want REGISTRY/REPOSITORY[:TAG], such as registry.example.com/steadwatch", image)
 	}
 	return &builder{tag: tag, version: cmp.Or(version, tag.TagStr()), platforms: platforms}, nil
+}
+
+// currentCommit returns the abbreviated commit of the working directory, followed by "-dirty" if
+// tracked files have changed. It returns "dev" outside of a Git repository.
+func currentCommit() string {
+	commit, err := exec.Command("git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*").Output()
+	if err != nil {
+		return "dev"
+	}
+	return strings.TrimSpace(string(commit))
 }
 
 func (b *builder) run(args []string) error {
