@@ -263,6 +263,22 @@ func TestStandbyTakesOverFromALeaderThatFailedItsLivenessProbe(t *testing.T) {
 	}
 }
 
+// The kubelet sends no more probes during the shutdown.
+func TestSlowShutdownDoesNotHideAFailedLivenessProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := startBusyLeader(t, newAPIServer(), "--shutdown-timeout=90s") // cancels its reconcile after 85 s
+		leader.failLivenessProbe()
+		start := time.Now()
+
+		leader.cancel()
+		<-leader.done
+
+		if got, want := time.Since(start), 91*time.Second; got != want {
+			t.Errorf("Run returned after %s, want %s", got, want)
+		}
+	})
+}
+
 func (r *replica) failLivenessProbe() {
 	r.AddHealthzCheck("database", func() error { return errors.New("connection refused") })
 	r.checkProbe("with a failing check", "/healthz", "database")

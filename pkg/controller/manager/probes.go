@@ -57,12 +57,12 @@ func (p *probes) addReadinessCheck(name string, check func() error) {
 	p.readiness = append(p.readiness, canary.Check{Name: name, Check: check})
 }
 
-// recentFailure returns the latest failure of a liveness check, if a check has failed within
-// recentFailureAge.
-func (p *probes) recentFailure() (_ livenessFailure, found bool) {
+// recentFailure returns the latest failure of a liveness check, unless that failure happened more
+// than recentFailureAge before the given start of the shutdown.
+func (p *probes) recentFailure(shutdownStart time.Time) (_ livenessFailure, found bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.latestFailure, time.Since(p.latestFailure.time) < recentFailureAge
+	return p.latestFailure, shutdownStart.Sub(p.latestFailure.time) < recentFailureAge
 }
 
 // handler returns a handler that serves /healthz and /readyz. It runs the current checks on each

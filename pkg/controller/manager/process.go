@@ -18,7 +18,7 @@ import (
 // it once in main, instead of flag.Parse and klog.InitFlags. o must come from [NewOptions] with the
 // same flags. Register your own flags before the call.
 //
-// InitProcess adds these flags:
+// InitProcess adds these flags, and panics like any FlagSet if one of their names is taken:
 //
 //   - --logging-format selects text or json, and -v sets klog's verbosity.
 //   - --version prints o.Name and o.Version, and exits the process. --help exits too.

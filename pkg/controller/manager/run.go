@@ -52,6 +52,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	stopWatchingContext := context.AfterFunc(ctx, m.state.beginShutdown)
 	defer stopWatchingContext()
+	shutdownStart := make(chan time.Time, 1)
+	context.AfterFunc(m.state.stopping, func() { shutdownStart <- time.Now() })
 
 	// The following components must keep running until the last reconcile returns, so they do not
 	// stop with ctx. They are stopped explicitly below.
@@ -70,7 +72,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	holdsLease := m.election.Elector() != nil && m.election.IsLeader()
 	stopElection()
 	stopServers()
-	if failure, found := m.servers.probes.recentFailure(); found && holdsLease {
+	if failure, found := m.servers.probes.recentFailure(<-shutdownStart); found && holdsLease {
 		logger.Error(failure.err, "Liveness check failed before the shutdown, letting a standby take over", "check", failure.check)
 		time.Sleep(m.election.HandoverTime())
 	}
