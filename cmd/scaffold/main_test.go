@@ -85,6 +85,9 @@ func TestClusterScopedProjectWarnsAndHasNoNamespacedOverlay(t *testing.T) {
 	if _, err := os.Stat(dir + "/manifests/namespaced"); !os.IsNotExist(err) {
 		t.Errorf("got the error %v for manifests/namespaced, want it not to exist", err)
 	}
+	if roles := read(t, dir+"/manifests/base/user-roles.yaml"); strings.Contains(roles, "create,") {
+		t.Errorf("got these roles, want none that lets users write a cluster-scoped kind:\n%s", roles)
+	}
 }
 
 // OpenShift assigns the user itself, and rejects a pod that chooses one.
