@@ -6,7 +6,8 @@ metadata:
   namespace: prod
 spec:
   image: nginxinc/nginx-unprivileged:stable # listens on 8080, the default of spec.port; a pod is ready once it does
-  # To autoscale, leave out replicas and target the Deployment: kubectl autoscale deployment/payments -n prod --max=10
+  # To autoscale, leave out replicas, and request CPU in a template as in webapp-template.yaml. Then target the Deployment:
+  #   kubectl autoscale deployment/payments -n prod --max=10
   replicas: 3
   configRef: payments-config
   drainTimeout: 1m # optional: adds a finalizer, so that a deletion waits for the pods to terminate
