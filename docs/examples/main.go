@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"k8s.io/client-go/kubernetes"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 	"k8s.io/klog/v2"
@@ -32,6 +33,8 @@ type clients struct {
 }
 
 func main() {
+	// Informers use client-go's scheme to check that each Go type belongs to its resource.
+	exitOnError(scheme.AddToScheme(clientgoscheme.Scheme))
 	options := manager.NewOptions(name, flag.CommandLine)
 	billingURL := flag.String("billing-url", "http://billing", "base URL of the billing system")
 	billingSecret := flag.String("billing-secret", "", "name of the Secret in the namespace platform that holds the billing token")

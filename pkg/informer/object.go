@@ -16,6 +16,11 @@ type Object interface {
 // *metav1.PartialObjectMetadata to make the API server send only metadata. Use
 // *unstructured.Unstructured for a kind that has no Go type.
 //
+// If the type is registered in client-go's scheme (k8s.io/client-go/kubernetes/scheme), an informer
+// refuses a resource that serves another kind. The constructor returns that error if the scheme
+// knows the resource too. Otherwise each list fails with the error, and the informer never syncs.
+// Add your own API types to that scheme at the start of main, so that they are checked too.
+//
 // As in client-go, a cached PartialObjectMetadata does not carry the kind of the object that it
 // describes. An EventRecorder therefore drops Events about it. To record an Event, copy the object
 // and set APIVersion and Kind on the copy.

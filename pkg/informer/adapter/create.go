@@ -22,7 +22,7 @@ func newInformer(config *rest.Config, example informer.Object, resource schema.G
 	return informers[0], nil
 }
 
-// createFunc creates an informer for a factory. client-go's factories cannot handle an error.
+// createFunc creates an informer for a GenericFactory, whose ForResource cannot return an error.
 type createFunc func(schema.GroupVersionResource) *informer.Informer
 
 // newCreateFunc validates config and o, and returns a function that creates informers with them.

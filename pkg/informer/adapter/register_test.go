@@ -1,6 +1,7 @@
 package adapter
 
 import (
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -9,7 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	eventsv1 "k8s.io/api/events/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -18,7 +21,38 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/testapi"
 )
 
-var configMaps = corev1.SchemeGroupVersion.WithResource("configmaps")
+var (
+	configMaps = corev1.SchemeGroupVersion.WithResource("configmaps")
+	pods       = corev1.SchemeGroupVersion.WithResource("pods")
+)
+
+// The test for a generated factory of custom resources is in hack/e2e/migrate.
+func TestRegisterRefusesTheResourceOfAnotherType(t *testing.T) {
+	type slimPod struct{ metav1.PartialObjectMetadata }
+	for _, test := range []struct {
+		example  informer.Object
+		resource schema.GroupVersionResource
+		want     string
+	}{
+		{&corev1.Pod{}, configMaps, "the example is a *v1.Pod, but the resource configmaps in v1 serves the Go type *v1.ConfigMap"},
+		{&corev1.Pod{}, corev1.SchemeGroupVersion.WithResource("pod"), "the example is a *v1.Pod, but the factory has no resource pod in v1"},
+		{&corev1.Event{}, eventsv1.SchemeGroupVersion.WithResource("events"), "the resource events in events.k8s.io/v1 serves"},
+		{&corev1.Endpoints{}, corev1.SchemeGroupVersion.WithResource("endpoints"), ""},
+		{&slimPod{}, pods, ""},
+		{&metav1.PartialObjectMetadata{}, pods, ""},
+	} {
+		factory, monitor := informers.NewSharedInformerFactory(nil, 0), &informer.Monitor{}
+
+		err := Register(factory, &rest.Config{}, test.example, test.resource, informer.Options{Monitor: monitor})
+
+		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%T for %v: got the error %v, want %q", test.example, test.resource, err, test.want)
+		}
+		if added := *fieldOf[map[reflect.Type]cache.SharedIndexInformer](factory, "informers"); err != nil && len(added) > 0 {
+			t.Errorf("%T for %v: got the informers %v in the factory, want none after an error", test.example, test.resource, added)
+		}
+	}
+}
 
 func TestRegisterNeverCachesMoreThanTheFactoryWould(t *testing.T) {
 	type scope struct{ Namespace, Labels, Fields string }
@@ -55,7 +89,12 @@ func TestRegisterNeverCachesMoreThanTheFactoryWould(t *testing.T) {
 				}))
 			o := informer.Options{Namespace: test.into.Namespace, LabelSelector: test.into.Labels, FieldSelector: test.into.Fields}
 
-			err := Register(factory, &rest.Config{}, test.example, configMaps, o) // which resource does not matter here
+			resource := pods
+			if _, isNode := test.example.(*corev1.Node); isNode {
+				resource = corev1.SchemeGroupVersion.WithResource("nodes")
+			}
+
+			err := Register(factory, &rest.Config{}, test.example, resource, o)
 
 			if test.wantErr != "" || err != nil {
 				if err == nil || test.wantErr == "" || !strings.Contains(err.Error(), test.wantErr) {

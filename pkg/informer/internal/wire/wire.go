@@ -59,8 +59,9 @@ func (r Raw) Unmarshal(into runtime.Object) error { return r.Encoding.unmarshal(
 func (r Raw) Describe(err error) Failure { return r.Encoding.describe(r.Data, err) }
 
 // ReadList reads a list response from body, calls visit for each item as it arrives, and returns
-// the list's metadata. An item's Data is valid only until visit returns.
-func ReadList(body io.Reader, visit func(Raw)) (metav1.ListMeta, error) {
+// the list's kind and metadata, without the items. An item's Data is valid only until visit
+// returns.
+func ReadList(body io.Reader, visit func(Raw)) (metav1.List, error) {
 	var header metav1.List
 	reader := bufio.NewReaderSize(body, readBufferSize)
 	encoding := detectEncoding(reader)
@@ -72,7 +73,7 @@ func ReadList(body io.Reader, visit func(Raw)) (metav1.ListMeta, error) {
 	if err == nil && header.ResourceVersion == "" && !strings.HasSuffix(header.Kind, "List") {
 		err = errors.New("the response is not a list")
 	}
-	return header.ListMeta, err
+	return header, err
 }
 
 // EventReader reads the events of a watch response.
