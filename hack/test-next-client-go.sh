@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the library's tests with the next version of client-go, on a real API server. That needs another go.mod and a newer
 # Go, so it works in a temporary copy of the working tree. Arguments are flags for go test.
+# Tests that compile only with that version have the build tag nextclientgo.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -21,4 +22,4 @@ go mod tidy
 # Leave out the two controllers. They import pkg/generated, which compiles with only one version of
 # client-go.
 mapfile -t packages < <(go list ./pkg/informer/... ./pkg/controller/... ./pkg/canary/... | grep -vE '/(webapp|applicationroute)$')
-hack/goenv.sh go test -count=1 -vet=off -timeout 30m -p 4 -parallel 8 "${packages[@]}" "$@"
+hack/goenv.sh go test -tags nextclientgo -count=1 -vet=off -timeout 30m -p 4 -parallel 8 "${packages[@]}" "$@"
