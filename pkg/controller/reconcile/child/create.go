@@ -35,7 +35,28 @@ import (
 // even before the watch delivers it. The exception is a child that uses metadata.generateName, if
 // the response to the request is lost. If a duplicate child would be harmful, give the child a
 // deterministic name.
-func (s *Set[T]) Create(ctx context.Context, owner metav1.Object, child T) (none T, _ error) {
+//
+// If Create returns an error, the child is nil.
+func (s *Set[T]) Create(ctx context.Context, owner metav1.Object, child T) (T, error) {
+	result, err := s.tryCreate(ctx, owner, child)
+	return s.finishWrite(owner, child, result, err)
+}
+
+// finishWrite records for Prune whether writing the child desired has failed, and returns the
+// results for the caller. A generated client returns an empty object together with an error.
+// finishWrite replaces that object with nil, so that no caller mistakes it for the child.
+func (s *Set[T]) finishWrite(owner, desired metav1.Object, result T, err error) (none T, _ error) {
+	name := cache.NewObjectName(cmp.Or(desired.GetNamespace(), owner.GetNamespace()), desired.GetName())
+	if s.isClusterScoped {
+		name.Namespace = ""
+	}
+	if s.failed.record(owner, name, err); err != nil {
+		return none, err
+	}
+	return result, nil
+}
+
+func (s *Set[T]) tryCreate(ctx context.Context, owner metav1.Object, child T) (none T, _ error) {
 	child, err := copyOf(child)
 	if err != nil {
 		return none, err
@@ -159,7 +180,7 @@ func (s *Set[T]) checkNotTerminating(child metav1.Object) error {
 }
 
 // rememberedOwners is the maximum number of owners for which a Set remembers the children that it
-// created.
+// has created, or has failed to write.
 const rememberedOwners = 1000
 
 // creations records, for each owner, the names of the children that a Set created. Set.create uses

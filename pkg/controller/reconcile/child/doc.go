@@ -74,6 +74,7 @@
 //	trim.go           NewTrimmer drops the metadata that Apply does not read
 //	owner.go          sets the owner reference, detects a stale owner, and decides on adoption
 //	create.go         Set.Create creates a child
+//	failures.go       records failed writes, so that Prune does not delete their children
 //	prune.go          Set.List, Set.Prune and Set.Delete find and delete children
 //	fields.go         finds the fields that the Set owns, and those that it has lost
 //	drift.go          finds out who has changed those fields, and reports the revert

@@ -1,15 +1,19 @@
 package child_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
@@ -65,6 +69,84 @@ func TestKindOfTheOwnerDoesNotDependOnItsGoType(t *testing.T) {
 	mustSucceed(t, err)
 	if got := metav1.GetControllerOf(secret).Kind; got != "Widget" {
 		t.Errorf("got the kind %s in the owner reference, want Widget", got)
+	}
+}
+
+// Each caller collects its errors, so that one child does not block the others. The children "a" and "old" exist.
+func TestPruneAfterAFailedWrite(t *testing.T) {
+	type secretSet = *child.Set[*corev1.Secret]
+	named := func(name string) *corev1.Secret {
+		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name}}
+	}
+	first := &metav1.ObjectMeta{Namespace: "prod", Name: "owner", UID: "owner", Generation: 1}
+	second := &metav1.ObjectMeta{Namespace: "prod", Name: "owner", UID: "owner", Generation: 2}
+	// The API server is unavailable for a configuration with this label.
+	failing := map[string]string{"fails": "true"}
+	apply := func(s secretSet, name string, labels map[string]string) *corev1.Secret {
+		result, _ := s.Apply(t.Context(), first, corev1ac.Secret(name, "").WithLabels(labels))
+		return result
+	}
+	for name, test := range map[string]struct {
+		reconcile   func(secretSet) error
+		wantDeleted []string // nil if Prune must return an error
+	}{
+		"the result is passed on": {reconcile: func(s secretSet) error { return s.Prune(t.Context(), first, apply(s, "a", failing)) }},
+		"the result is deleted":   {reconcile: func(s secretSet) error { return s.Delete(t.Context(), apply(s, "a", failing)) }},
+		"an empty result":         {reconcile: func(s secretSet) error { return s.Prune(t.Context(), first, &corev1.Secret{}) }},
+		"the child is left out": {reconcile: func(s secretSet) error {
+			apply(s, "a", failing)
+			return s.Prune(t.Context(), first, apply(s, "old", nil))
+		}},
+		"a replacement is left out": {reconcile: func(s secretSet) error {
+			_, _ = s.Create(t.Context(), first, named("new"))
+			return s.Prune(t.Context(), first, apply(s, "a", nil))
+		}},
+		"an invalid configuration is left out": {reconcile: func(s secretSet) error {
+			_, _ = s.Apply(t.Context(), first, child.Unstructured{"metadata": map[string]any{"name": "a", "labels": 1}})
+			return s.Prune(t.Context(), first)
+		}},
+		"the failed child is kept by name": {wantDeleted: []string{"old"}, reconcile: func(s secretSet) error {
+			apply(s, "a", failing)
+			return s.Prune(t.Context(), first, named("a"))
+		}},
+		"a retry has succeeded": {wantDeleted: []string{"a"}, reconcile: func(s secretSet) error {
+			apply(s, "a", failing)
+			apply(s, "a", nil)
+			return s.Prune(t.Context(), first, named("old"))
+		}},
+		"the owner has a new spec": {wantDeleted: []string{"a"}, reconcile: func(s secretSet) error {
+			apply(s, "a", failing)
+			return s.Prune(t.Context(), second, named("old"))
+		}},
+		"the next reconcile does not want the child": {wantDeleted: []string{"a"}, reconcile: func(s secretSet) error {
+			apply(s, "a", failing)
+			_ = s.Prune(t.Context(), first, named("old"))
+			return s.Prune(t.Context(), first, named("old"))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, owner := setUpOwner[object](t, "Widget")
+			kube := fake.NewClientset()
+			set := child.NewSet(owner, secrets, kube.CoreV1().Secrets, child.Options{})
+			for _, name := range []string{"a", "old"} {
+				mustSucceed(t, set.Informer().GetIndexer().Add(apply(set, name, nil)))
+			}
+			var deleted []string
+			kube.PrependReactor("*", "secrets", func(action clienttesting.Action) (bool, runtime.Object, error) {
+				if deletion, ok := action.(clienttesting.DeleteActionImpl); ok {
+					deleted = append(deleted, deletion.Name)
+				}
+				patch, _ := action.(clienttesting.PatchActionImpl)
+				// Like a real client, return an empty object together with the error.
+				return action.GetVerb() == "create" || strings.Contains(string(patch.Patch), "fails"), &corev1.Secret{}, errUnavailable
+			})
+
+			err := test.reconcile(set)
+
+			if !slices.Equal(deleted, test.wantDeleted) || (err != nil) != (test.wantDeleted == nil) {
+				t.Errorf("got the deletions %q and the error %v, want %q, and an error only if nothing is deleted", deleted, err, test.wantDeleted)
+			}
+		})
 	}
 }
 
