@@ -40,8 +40,8 @@ type Entry struct {
 	// Abandoned is true if the key's reconcile is still running, but no longer holds a worker. That
 	// happens 30 seconds after the deadline.
 	Abandoned bool
-
-	isBatched bool // Due is the end of a batch
+	// Batched is true if a Delayed key has events that wait until Due.
+	Batched bool
 }
 
 // Hangs reports whether the key's reconciles exceed Options.ReconcileTimeout: either the running
@@ -58,7 +58,7 @@ func (e Entry) HoldsWorker() bool { return e.State == StateProcessing && !e.Aban
 func (e Entry) Describe() string {
 	since, until := time.Since(e.Since).Round(time.Second), time.Until(e.Due).Round(time.Second)
 	switch {
-	case e.isBatched:
+	case e.Batched:
 		return fmt.Sprintf("batching events for another %s, or until an event that cannot wait", until)
 	case e.State == StateDelayed && e.Last.Loop != nil:
 		return fmt.Sprintf("requeued in %s, or on the next event that is not part of its hot loop", until)

@@ -318,7 +318,7 @@ func (s *scheduler) entries() []Entry {
 		}
 		// A key that waits only for its batched events is reported as Delayed.
 		if !i.batchDue.IsZero() && (e.State == StateIdle || e.State == StateDelayed && i.batchDue.Before(e.Due)) {
-			e.State, e.Due, e.isBatched = StateDelayed, i.batchDue, true
+			e.State, e.Due, e.Batched = StateDelayed, i.batchDue, true
 		}
 		entries = append(entries, e)
 	}

@@ -4,10 +4,15 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"sync"
+	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
 )
 
 // isStatusUpdate reports whether an update is known to have changed only the status. Comparing
@@ -21,6 +26,39 @@ func isStatusUpdate(before, after metav1.Object) bool {
 		return false
 	}
 	return after.GetGeneration() != 0 && equalMetadata(before, after) && onlyStatusDiffers(before, after)
+}
+
+// hasLostReady reports whether an update has removed the Ready condition.
+func hasLostReady(before, after metav1.Object) bool {
+	hasReady := func(o metav1.Object) bool { return meta.FindStatusCondition(statusfield.Conditions(o), "Ready") != nil }
+	return !hasReady(after) && hasReady(before)
+}
+
+// These constants pace the reconciles that restore a Ready condition. The rate and the longest
+// delay are the same as for hot loops.
+const (
+	minRestoreDelay = time.Second
+	maxRestoreDelay = 30 * time.Second
+	restoreInterval = 200 * time.Millisecond
+)
+
+// restorePacer delays the reconciles that restore a Ready condition, because the other writer might
+// remove the condition again at once. The loop detector cannot find such a loop, since it does not
+// see the status updates that EnqueueSelf ignores. A restorePacer is safe for concurrent use.
+type restorePacer struct {
+	mu     sync.Mutex
+	latest time.Time // when the most recently scheduled reconcile is due
+}
+
+// nextDelay returns the delay for one more reconcile. The reconciles are restoreInterval apart, as
+// far as the shortest and the longest delay allow.
+func (p *restorePacer) nextDelay() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	delay := min(max(p.latest.Add(restoreInterval).Sub(now), minRestoreDelay), maxRestoreDelay)
+	p.latest = now.Add(delay)
+	return delay
 }
 
 // equalMetadata reports whether two objects have the same metadata. It compares only fields that a

@@ -152,6 +152,12 @@ func TestDiagnoseStatus(t *testing.T) {
 			want: diagnosis{Verdict: blocked, Stage: atStatus, Why: readyUnknown.Message, Do: doFixCause},
 		},
 		{
+			name:  "Ready was removed, and its event waits",
+			app:   webApp("web"),
+			entry: controller.Entry{State: controller.StateDelayed, Batched: true},
+			want:  diagnosis{Verdict: progressing, Stage: atQueue, Why: "the controller has not reported on the latest version yet", Do: doWait},
+		},
+		{
 			name: "deleted, with a finalizer that nothing works on",
 			app:  deleted,
 			want: diagnosis{
