@@ -48,6 +48,7 @@ func TestDiffsMatchTheMigratedOperators(t *testing.T) {
 func TestSectionsOfTheMigrationGuideQuoteTheirTests(t *testing.T) {
 	for heading, file := range map[string]string{
 		"The fair queue under controller-runtime": "queue_test.go",
+		"When one result comes from a whole list": "inuse_test.go",
 		"Read your own writes":                    "writes_test.go",
 		"Keep client-go's informer for one kind":  "exception_test.go",
 	} {
