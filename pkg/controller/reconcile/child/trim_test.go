@@ -1,6 +1,8 @@
 package child_test
 
 import (
+	"runtime"
+	"strconv"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -22,6 +24,39 @@ func untrimmedService(ownerUID string) *corev1.Service {
 		OwnerReferences: []metav1.OwnerReference{{UID: types.UID(ownerUID), Controller: new(true)}},
 		ManagedFields:   []metav1.ManagedFieldsEntry{applied, status},
 	}}
+}
+
+// SECURITY.md states this bound. The smallest entries have the most overhead.
+func TestManagedFieldsTakeAtMostFiveTimesTheirStoredSize(t *testing.T) {
+	service := untrimmedService("a")
+	for n := range 28_000 {
+		service.ManagedFields = append(service.ManagedFields, metav1.ManagedFieldsEntry{
+			Manager: strconv.FormatInt(int64(n), 36), Operation: metav1.ManagedFieldsOperationApply, APIVersion: "v1",
+			FieldsType: "FieldsV1", FieldsV1: metav1.NewFieldsV1(`{"f:a":{}}`),
+		})
+	}
+	stored, err := service.Marshal()
+	mustSucceed(t, err)
+	liveBytes := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC() // empties the sync.Pools
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+
+	// With several copies, the allocations of other goroutines do not matter.
+	cached, before := make([]corev1.Service, 10), liveBytes()
+	for n := range cached {
+		mustSucceed(t, cached[n].Unmarshal(stored))
+		child.NewTrimmer()(&cached[n])
+	}
+
+	each := (liveBytes() - before) / len(cached)
+	if t.Logf("%d bytes in memory for %d stored bytes", each, len(stored)); each > 5*len(stored) {
+		t.Error("want at most five times as many")
+	}
+	runtime.KeepAlive(cached)
 }
 
 func TestTrimMetadataKeepsOnlyWhatApplyReads(t *testing.T) {

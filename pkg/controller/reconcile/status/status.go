@@ -33,11 +33,14 @@
 //	Status FooStatus `json:"status,omitempty"`
 //
 // Update recognizes a built-in kind by client-go's Go type, or by the API group of an unstructured
-// object. Do not pass it another Go type for a built-in kind, such as a CustomResourceDefinition.
+// object. It does not recognize any other Go type for a built-in kind, such as a
+// CustomResourceDefinition or "type slimNode corev1.Node". Never pass it such a type. A status
+// update of a built-in kind also writes the metadata, so it erases the labels and annotations that
+// a Transform or a slim type has dropped.
 //
-// If a Transform drops labels or annotations, Update leaves them unchanged. However, older API
-// servers, such as 1.34, then forget their field managers, so that a later apply cannot remove
-// them.
+// If a Transform drops labels or annotations of a custom resource, Update leaves them unchanged.
+// However, older API servers, such as 1.34, then forget their field managers, so that a later apply
+// cannot remove them.
 //
 // Set sanitizes and truncates only the messages of conditions. Call [Sanitize] yourself for
 // untrusted text in other status fields.
