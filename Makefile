@@ -65,10 +65,11 @@ compare: build ## benchmark Steadwatch against client-go and controller-runtime;
 	bin/compare $(ARGS)
 
 .PHONY: fuzz
-fuzz: ## fuzz the informer's list and watch decoders, each for FUZZTIME (default 7m)
+fuzz: ## fuzz the informer's decoders, each for FUZZTIME (default 7m)
 	for target in FuzzList FuzzWatch FuzzProtobuf; do \
 		go test ./pkg/informer -run '^$$' -fuzz $$target -fuzztime $(or $(FUZZTIME),7m) || exit; \
 	done
+	go test ./pkg/informer/internal/wire -run '^$$' -fuzz FuzzMask -fuzzminimizetime 10x -fuzztime $(or $(FUZZTIME),7m)
 
 .PHONY: verify
 verify: ## run the static checks; CHECKS selects from: lint macos logs comments imports tidy versions codegen manifests

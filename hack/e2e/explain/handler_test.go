@@ -20,7 +20,8 @@ func explainHandler(f *e2e.Fixture, leader *leaderelection.LeaderElector, contro
 	handler, err := explain.NewHandler(f.ControlPlane.Config(), leader, nil)
 	f.Must(err)
 	for _, c := range controllers {
-		handler.Add(c)
+		_, err := handler.Add(c)
+		f.Must(err)
 	}
 	return handler
 }

@@ -13,7 +13,8 @@ import (
 //
 // This saves memory, because every Service is cached and a Service can have tens of thousands of
 // ports. An empty corev1.Service is twice as large, and each of its ports takes 88 bytes instead of
-// 4. The drawback is that Services are received as JSON rather than protobuf.
+// 4. The option Fields cannot make these structs smaller. The drawback is that Services are
+// received as JSON rather than protobuf.
 type partialService struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`

@@ -165,7 +165,9 @@ func newHandler(t testing.TB, config *rest.Config, leader *leaderelection.Leader
 		t.Fatal(err)
 	}
 	for _, c := range controllers {
-		handler.Add(c)
+		if _, err := handler.Add(c); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return handler
 }

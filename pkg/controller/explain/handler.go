@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/stall"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -79,8 +80,14 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.mux.Serv
 
 // Add registers a controller, so that the Handler can explain its objects. Call the returned
 // function to unregister the controller.
-func (h *Handler) Add(c Controller) (remove func()) {
+//
+// Add returns an error if the option Fields of a primary informer leaves out status.conditions or
+// status.observedGeneration, or the annotations of a pausable controller.
+func (h *Handler) Add(c Controller) (remove func(), _ error) {
 	v := newControllerView(c, h.process)
+	if err := stall.CheckFields(v.primaryInformers(), c.Pausable); err != nil {
+		return nil, err
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.views = append(h.views, v)
@@ -88,7 +95,7 @@ func (h *Handler) Add(c Controller) (remove func()) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.views = slices.DeleteFunc(h.views, func(other *controllerView) bool { return other == v })
-	}
+	}, nil
 }
 
 func (h *Handler) list() controllerViews {

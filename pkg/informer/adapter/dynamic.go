@@ -2,6 +2,7 @@ package adapter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"sync"
@@ -23,7 +24,7 @@ import (
 // [informer.Informer] for every resource. The options in o apply to all resources, and take the
 // place of the namespace, the resync period and the tweakListOptions of client-go's constructor.
 //
-// NewDynamicFactory returns an error if config or o is invalid.
+// NewDynamicFactory returns an error if config or o is invalid, or if o.Fields is set.
 func NewDynamicFactory(config *rest.Config, o informer.Options) (*GenericFactory, error) {
 	return newGenericFactory(config, &unstructured.Unstructured{}, o, func(i *informer.Informer) cache.GenericLister {
 		return dynamiclister.NewRuntimeObjectShim(dynamiclister.New(i.GetIndexer(), i.Resource()))
@@ -58,6 +59,9 @@ type GenericFactory struct {
 
 func newGenericFactory(config *rest.Config, example informer.Object, o informer.Options,
 	newLister func(*informer.Informer) cache.GenericLister) (*GenericFactory, error) {
+	if len(o.Fields) > 0 {
+		return nil, errors.New("informer factory: Fields works only for the Go types of k8s.io/api: use a Transform instead")
+	}
 	create, err := newCreateFunc(config, example, o)
 	if err != nil {
 		return nil, fmt.Errorf("informer factory: %w", err)

@@ -59,6 +59,10 @@ func TestFactoryRejectsInvalidOptions(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "LabelSelector") {
 		t.Errorf("got the error %v, want one that names LabelSelector", err)
 	}
+	_, err = NewMetadataFactory(&rest.Config{}, informer.Options{Fields: []string{"metadata.labels"}})
+	if err == nil || !strings.Contains(err.Error(), "use a Transform") {
+		t.Errorf("got the error %v for Fields, want one that names the alternative", err)
+	}
 }
 
 func TestFactorySurvivesAMissingTokenFile(t *testing.T) {

@@ -2,6 +2,7 @@ package shared
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,8 @@ type Options struct {
 	ShardSelector sharding.Selector
 	Optional      bool
 
+	// Calls with the same paths in Fields share their informers, whatever the order of the paths.
+	Fields []string
 	// Transform and Indexers limit which calls share their informers. See [Namespaced].
 	Transform func(informer.Object)
 	Indexers  cache.Indexers
@@ -47,6 +50,7 @@ func (o Options) inFactory(factory FactoryOptions) informer.Options {
 		FieldSelector:            o.FieldSelector,
 		ShardSelector:            o.ShardSelector,
 		Optional:                 o.Optional,
+		Fields:                   slices.Compact(slices.Sorted(slices.Values(o.Fields))),
 		Transform:                o.Transform,
 		Indexers:                 o.Indexers,
 		NotifyUndecodable:        true,

@@ -3,7 +3,8 @@
 // or on caches.
 //
 // [ReadList] and [EventReader] return each object as a [Raw], which is still encoded.
-// [Raw.Unmarshal] decodes the object. If that fails, [Raw.Describe] explains why.
+// [Raw.Unmarshal] decodes the object, and [Mask.Unmarshal] decodes selected fields of it. If that
+// fails, [Raw.Describe] explains why.
 //
 // # Contract
 //
@@ -106,6 +107,9 @@ type Encoding interface {
 	readEvent(r *bufio.Reader, frame *bytes.Buffer) (watch.EventType, []byte, error)
 	// unmarshal decodes one object.
 	unmarshal(raw []byte, into runtime.Object) error
+	// toProtobuf returns one object as a protobuf message without an envelope. empty is an empty
+	// object of the same type, and is not modified.
+	toProtobuf(raw []byte, empty runtime.Object) ([]byte, error)
 	// describe returns the details of an object for which unmarshal returned err.
 	describe(raw []byte, err error) Failure
 }

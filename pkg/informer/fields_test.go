@@ -1,0 +1,80 @@
+package informer
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
+)
+
+func TestInvalidFieldsAreRefused(t *testing.T) {
+	type slimPod struct{ corev1.Pod }
+	const alternatives = "use a Transform, or a slimmer Go type"
+	for _, test := range []struct {
+		example    Object
+		path, want string
+	}{
+		{&corev1.Pod{}, "spec.nodename", `informer for pods: Fields: "spec.nodename": Pod.spec has no field "nodename": choose from activeD`},
+		{&corev1.Pod{}, "spec.volumes.source", "emptyDir, ephemeral,"}, // these belong to an inlined struct
+		{&corev1.Pod{}, ".spec", `Pod has no field "": choose from apiVersion, kind, metadata, spec, status`},
+		{&corev1.Pod{}, "spec.containers[0].image", `Pod.spec has no field "containers[0]"`},
+		{&corev1.Pod{}, "metadata.annotations.team", "Pod.metadata.annotations has no fields to choose from: end the path there"},
+		{&corev1.Pod{}, "status.startTime.seconds", "Pod.status.startTime has no fields to choose from"},
+		{&slimPod{}, "spec", alternatives},
+		{&Widget{}, "spec", alternatives},
+		{&unstructured.Unstructured{}, "spec", alternatives},
+		{&metav1.PartialObjectMetadata{}, "metadata", alternatives},
+	} {
+		pods := corev1.SchemeGroupVersion.WithResource("pods")
+		_, err := NewForNamespaces(&rest.Config{}, test.example, pods, []string{"a"}, Options{Fields: []string{test.path}})
+		if !strings.Contains(fmt.Sprint(err), test.want) {
+			t.Errorf("%T with %q: got the error %v, want %s", test.example, test.path, err, test.want)
+		}
+	}
+}
+
+// This test fails if Kubernetes adds a field to the metadata.
+func TestFieldsKeepAllMetadataButAnnotationsAndManagedFields(t *testing.T) {
+	i := newTestInformer[*corev1.ConfigMap](t, &rest.Config{}, configMaps, Options{Fields: []string{"data"}})
+	for f := range reflect.TypeFor[metav1.ObjectMeta]().Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		err := i.CheckFields("metadata." + name)
+		if wantErr := name == "annotations" || name == "managedFields"; (err != nil) != wantErr {
+			t.Errorf("metadata.%s: got the error %v, want one: %t", name, err, wantErr)
+		}
+	}
+}
+
+func TestDamagedObjectIsReportedByNameDespiteFields(t *testing.T) {
+	damaged := append(marshal(t, configMap("n", "damaged", "2")), "\x12\x7f"...) // the data ends too early
+	const invalid = `{"metadata":{"namespace":"n","name":"damaged"},"data":5}`
+	for encoding, list := range map[string][]byte{
+		"protobuf": protobufList(t, [][]byte{damaged, marshal(t, configMap("n", "good", "1"))}),
+		"JSON":     []byte(listOf("v1", "ConfigMapList", 9, invalid, `{"metadata":{"namespace":"n","name":"good"}}`)),
+	} {
+		config := &rest.Config{Transport: roundtrip.Func(func(*http.Request) (*http.Response, error) {
+			return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(list))}, nil
+		})}
+		lw, err := NewListerWatcher[*corev1.ConfigMap](config, configMaps, ListerWatcherOptions{Fields: []string{"data"}})
+		if err == nil {
+			_, err = lw.ListWithContext(klog.NewContext(t.Context(), klog.Logger{}), metav1.ListOptions{})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := lw.Undecodable(); len(got) != 1 || got[key("damaged")] == nil || !lw.Exists(key("good")) {
+			t.Errorf("%s: got the undecodable objects %v, want only n/damaged, and the other object delivered", encoding, got)
+		}
+	}
+}
