@@ -67,7 +67,7 @@ type churnRun struct {
 func compareChurn() {
 	c := startCluster()
 	defer c.Stop()
-	model := c.createModelPod()
+	model := c.createModelPod(simplePod())
 	workqueue.ParallelizeUntil(ctx, 4, *objects, func(n int) { c.storePod(model, n) })
 	// An event adds a resourceVersion, an annotation and an envelope to the model.
 	bytesPerSecond := float64(model.Size()+100) * *changeRate
@@ -80,7 +80,7 @@ func compareChurn() {
 		}
 		titles = append(titles, churnFaults[fault].title)
 		for name := range strings.SplitSeq(cmp.Or(*contenders, ours+",client-go,"+listerWatcher), ",") {
-			p := c.start(os.Args[0], "-profiles", *profiles, "-churn", churnFor.String(),
+			p := c.start(os.Args[0], "-profiles", *profiles, "-churn", churnFor.String(), fmt.Sprint("-fields=", *churnFields),
 				"run-churn", name, fault, fmt.Sprint(bytesPerSecond))
 			defer p.stop()
 			must(p.stdout.ReadString('\n'))
@@ -126,27 +126,6 @@ func addDefaultChecks(r results) (title string) {
 		r.add(title, name, average)
 	}
 	return title
-}
-
-// createModelPod returns a running Pod with the defaults and the managedFields of a real one.
-func (c *cluster) createModelPod() *corev1.Pod {
-	client, container := c.kube.CoreV1().Pods("default"), corev1.Container{Name: "app", Image: "registry.example.com/web:1"}
-	for n := range 15 {
-		container.Env = append(container.Env, corev1.EnvVar{Name: fmt.Sprint("SETTING_", n), Value: strings.Repeat("v", 40)})
-	}
-	pod := must(client.Create(ctx, &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "model", Labels: map[string]string{"app": "web"}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{container}},
-	}, metav1.CreateOptions{}))
-	pod.Status.Phase = corev1.PodRunning
-	for _, t := range []corev1.PodConditionType{corev1.PodInitialized, corev1.PodReady, corev1.ContainersReady, corev1.PodScheduled} {
-		condition := corev1.PodCondition{Type: t, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}
-		pod.Status.Conditions = append(pod.Status.Conditions, condition)
-	}
-	pod = must(client.UpdateStatus(ctx, pod, metav1.UpdateOptions{}))
-	check(client.Delete(ctx, pod.Name, metav1.DeleteOptions{}))
-	pod.APIVersion, pod.Kind, pod.ResourceVersion = "v1", "Pod", ""
-	return pod
 }
 
 // storePod writes the n-th Pod directly to etcd, which costs the API server far less than a request.

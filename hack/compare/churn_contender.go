@@ -13,8 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	coreinformers "k8s.io/client-go/informers/core/v1"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
@@ -59,23 +57,27 @@ func runChurn(name, faultName string, bytesPerSecond float64) {
 	<-start // stay alive, so that the usage can be read from /proc
 }
 
-// newPodInformer returns the informer of a contender. All contenders drop the managedFields.
+// newPodInformer returns the informer of a contender. All contenders drop the managedFields. With -fields, they keep only
+// podFields and the annotations.
 func newPodInformer(name string, config *rest.Config) cache.SharedIndexInformer {
-	resource, indexers := corev1.SchemeGroupVersion.WithResource("pods"), cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
+	o, peerTransform := informer.Options{Transform: informer.StripManagedFields}, informer.StripManagedFields
+	if *churnFields {
+		o = informer.Options{Fields: append([]string{"metadata.annotations"}, podFields...)}
+		peerTransform = func(pod informer.Object) {
+			annotations := pod.GetAnnotations()
+			keepPodFields(pod)
+			pod.SetAnnotations(annotations)
+		}
+	}
 	switch name {
 	case ours:
-		return must(informer.New[*corev1.Pod](config, resource, informer.Options{Transform: informer.StripManagedFields}))
+		return must(informer.New[*corev1.Pod](config, podResource, o))
 	case listerWatcher:
-		source := must(informer.NewListerWatcher[*corev1.Pod](config, resource,
-			informer.ListerWatcherOptions{Transform: informer.StripManagedFields}))
-		return cache.NewSharedIndexInformer(source, &corev1.Pod{}, 0, indexers)
+		source := must(informer.NewListerWatcher[*corev1.Pod](config, podResource,
+			informer.ListerWatcherOptions{Fields: o.Fields, Transform: o.Transform}))
+		return cache.NewSharedIndexInformer(source, &corev1.Pod{}, 0, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
 	}
-	pods := coreinformers.NewPodInformer(kubernetes.NewForConfigOrDie(config), "", 0, indexers)
-	check(pods.SetTransform(func(pod any) (any, error) {
-		informer.StripManagedFields(pod.(*corev1.Pod))
-		return pod, nil
-	}))
-	return pods
+	return newClientGoPodInformer(config, peerTransform)
 }
 
 // repeatEvenly calls f the given number of times during the run.

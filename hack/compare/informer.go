@@ -116,7 +116,7 @@ func runInformer(name, kind string) {
 		resource := v1alpha1.SchemeGroupVersion.WithResource("applicationroutes")
 		i = must(informer.New[*v1alpha1.ApplicationRoute](config, resource, informer.Options{}))
 	case name == ours:
-		i = must(informer.New[*corev1.Pod](config, corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{}))
+		i = must(informer.New[*corev1.Pod](config, podResource, informer.Options{}))
 	case kind == customResources:
 		client := versioned.NewForConfigOrDie(config).NetworkingV1alpha1().RESTClient()
 		source := cache.NewFilteredListWatchFromClient(client, "applicationroutes", "", func(*metav1.ListOptions) {})

@@ -12,9 +12,9 @@
 // The working directory must be the root of the repository, with the contenders in bin/. CPU time
 // and peak RSS come from /proc, so the command needs Linux. Keep the machine otherwise idle.
 //
-// Each part is implemented in the file with the same name. servers.go checks how the API server was
-// compiled, measure.go starts the contenders and measures them, stats.go summarizes the rounds, and
-// report.go prints the tables.
+// Each part is implemented in the file with the same name, and fields.go has the second half of the part
+// informer. servers.go checks how the API server was compiled, measure.go starts the contenders and
+// measures them, stats.go summarizes the rounds, and report.go prints the tables.
 //
 // # Limits
 //
@@ -51,15 +51,16 @@ var (
 	podDelays    = flag.String("pod-delays", "0s,3s", "lifecycle: how long pods take to start")
 	drainTimeout = flag.String("drain-timeout", "30s", "lifecycle: the drainTimeout in one more case, with the first of -pod-delays; "+
 		"empty omits that case")
-	webApps    = flag.Int("webapps", 2000, "job: number of WebApps, half of which share one ConfigMap")
-	idle       = flag.Duration("idle", 5*time.Second, "job: length of the idle phase")
-	sizes      = flag.String("sizes", "1000,3000,10000", "growth: numbers of WebApps")
-	plotFile   = flag.String("plot", "docs/images/growth.svg", "growth: the .svg or .png file to write")
-	objects    = flag.Int("objects", 20000, "informer, churn: number of Pods, and of custom resources")
-	changeRate = flag.Float64("rate", 100, "churn: changes per second")
-	churnFor   = flag.Duration("churn", 8*time.Minute, "churn: how long the Pods change")
-	faults     = flag.String("faults", "none,check,late,later,narrow,slow,confirm,429", "churn: the faults, which all run at once")
-	shardSize  = flag.Int("shard-size", 120, "shards: number of objects in each of the three shards")
+	webApps     = flag.Int("webapps", 2000, "job: number of WebApps, half of which share one ConfigMap")
+	idle        = flag.Duration("idle", 5*time.Second, "job: length of the idle phase")
+	sizes       = flag.String("sizes", "1000,3000,10000", "growth: numbers of WebApps")
+	plotFile    = flag.String("plot", "docs/images/growth.svg", "growth: the .svg or .png file to write")
+	objects     = flag.Int("objects", 20000, "informer, churn: number of Pods, and of custom resources")
+	changeRate  = flag.Float64("rate", 100, "churn: changes per second")
+	churnFor    = flag.Duration("churn", 8*time.Minute, "churn: how long the Pods change")
+	churnFields = flag.Bool("fields", false, "churn: cache only a few fields of each Pod")
+	faults      = flag.String("faults", "none,check,late,later,narrow,slow,confirm,429", "churn: the faults, which all run at once")
+	shardSize   = flag.Int("shard-size", 120, "shards: number of objects in each of the three shards")
 
 	ctx = context.Background()
 )
@@ -69,6 +70,8 @@ func main() {
 	switch flag.Arg(0) { // this program is also some of the contenders, which it starts as processes
 	case "run-informer":
 		runInformer(flag.Arg(1), flag.Arg(2))
+	case "run-fields":
+		runFields(flag.Arg(1))
 	case "run-churn":
 		runChurn(flag.Arg(1), flag.Arg(2), must(strconv.ParseFloat(flag.Arg(3), 64)))
 	case "run-shard":
@@ -81,7 +84,7 @@ func main() {
 // runParts runs the named parts of the comparison, or all of them if there are no names.
 func runParts(names []string) {
 	parts := map[string]func(){
-		"lifecycle": compareLifecycle, "job": compareJob, "growth": compareGrowth, "informer": compareInformers,
+		"lifecycle": compareLifecycle, "job": compareJob, "growth": compareGrowth, "informer": func() { compareInformers(); compareFields() },
 		"churn": compareChurn, "shards": compareShards,
 	}
 	if len(names) == 0 {

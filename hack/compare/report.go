@@ -19,6 +19,7 @@ const (
 	addedAllocs  = "of these, added to plain Deployments"
 	statusWrites = "status writes for each WebApp"
 	peakRSS      = "peak RSS (MiB)"
+	liveHeap     = "heap (MiB)"
 	requests     = "requests"
 	writes       = "writes"
 	editLatency  = "one edit (s)"
