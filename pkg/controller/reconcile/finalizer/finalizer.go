@@ -42,7 +42,7 @@ type Client[T any] interface {
 
 // Add adds the named finalizer to the object on the API server, and returns the updated object. If
 // o already has the finalizer, Add returns o without sending a request. It returns a Conflict if o
-// is stale. It does not modify o.
+// is stale. If it returns an error, the object is nil. It does not modify o.
 func Add[T informer.Type](ctx context.Context, client Client[T], o T, name string) (T, error) {
 	if slices.Contains(o.GetFinalizers(), name) {
 		return o, nil
@@ -68,7 +68,7 @@ func Remove[T informer.Type](ctx context.Context, client Client[T], o metav1.Obj
 
 // set replaces the finalizers of o. It returns a Conflict if o is stale, or if o lacks some of the
 // stored finalizers.
-func set[T any](ctx context.Context, client Client[T], o metav1.Object, finalizers []string) (T, error) {
+func set[T any](ctx context.Context, client Client[T], o metav1.Object, finalizers []string) (none T, _ error) {
 	var expected []string // null matches a missing field
 	if len(o.GetFinalizers()) > 0 {
 		expected = o.GetFinalizers()
@@ -79,11 +79,14 @@ func set[T any](ctx context.Context, client Client[T], o metav1.Object, finalize
 		{"op": "add", "path": "/metadata/resourceVersion", "value": o.GetResourceVersion()},
 	})
 	patched, err := client.Patch(ctx, o.GetName(), types.JSONPatchType, patch, metav1.PatchOptions{})
-	if isFailedTest(err) {
-		err = apierrors.NewConflict(schema.GroupResource{Resource: "object"}, o.GetName(),
+	switch {
+	case isFailedTest(err):
+		return none, apierrors.NewConflict(schema.GroupResource{Resource: "object"}, o.GetName(),
 			errors.New("its finalizers have changed, or the informer's Transform has dropped them"))
+	case err != nil:
+		return none, err // a generated client returns an empty object together with an error
 	}
-	return patched, err
+	return patched, nil
 }
 
 // isFailedTest reports whether err means that the test operation of a JSON patch has failed. The

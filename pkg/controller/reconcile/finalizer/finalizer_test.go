@@ -31,7 +31,7 @@ func (c *recordingClient) Patch(_ context.Context, name string, patchType types.
 	_ metav1.PatchOptions, _ ...string) (*corev1.Node, error) {
 	c.patches = append(c.patches, name+" "+string(patchType)+" "+string(data))
 	if c.err != nil {
-		return nil, c.err
+		return &corev1.Node{}, c.err // like a generated client
 	}
 	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "8"}}, nil
 }
@@ -66,6 +66,9 @@ func TestAddPatchesOnlyIfTheFinalizerIsMissing(t *testing.T) {
 
 			if !errors.Is(err, test.response) {
 				t.Fatalf("got error %v, want %v", err, test.response)
+			}
+			if err != nil && got != nil {
+				t.Errorf("got the object %v together with an error, want nil", got)
 			}
 			if err == nil && got.ResourceVersion != test.wantVersion {
 				t.Errorf("got an object with resourceVersion %s, want %s", got.ResourceVersion, test.wantVersion)
