@@ -1,6 +1,8 @@
 package child
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -29,13 +31,14 @@ func generationOf(owner metav1.Object) ownerGeneration {
 	return ownerGeneration{owner.GetUID(), owner.GetGeneration()}
 }
 
-// record records the result of writing a child. A nil err clears an earlier failure.
+// record records the result of writing a child. A nil err clears an earlier failure, unless the
+// child has no name. All children that use generateName look alike here.
 func (f *failures) record(owner metav1.Object, child cache.ObjectName, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	value, found := f.byOwner.Get(generationOf(owner))
 	switch {
-	case err == nil && found:
+	case err == nil && found && child.Name != "":
 		value.(sets.Set[cache.ObjectName]).Delete(child)
 	case err != nil && found:
 		value.(sets.Set[cache.ObjectName]).Insert(child)
@@ -52,4 +55,10 @@ func (f *failures) take(owner metav1.Object) sets.Set[cache.ObjectName] {
 	f.byOwner.Remove(generationOf(owner))
 	failed, _ := value.(sets.Set[cache.ObjectName])
 	return failed
+}
+
+// describeOneOf names one of the failed children for an error message, and always the same one.
+func describeOneOf(failed sets.Set[cache.ObjectName]) string {
+	first := slices.MinFunc(failed.UnsortedList(), func(a, b cache.ObjectName) int { return cmp.Compare(a.Name, b.Name) })
+	return cmp.Or(first.Name, "another child")
 }

@@ -57,6 +57,15 @@ func TestMistakesInTheSetupAreReportedByTheScope(t *testing.T) {
 	}
 }
 
+func TestKindOfTheOwnerMustMatchAKnownGoType(t *testing.T) {
+	scope, _ := setUpOwner[*corev1.Service](t, "Widget")
+
+	const want = `child.NewOwner: the owners have the kind Service, not "Widget"`
+	if err := scope.Err(); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got error %v, want one with %q", err, want)
+	}
+}
+
 func TestKindOfTheOwnerDoesNotDependOnItsGoType(t *testing.T) {
 	type slimWidget struct{ metav1.PartialObjectMetadata }
 	_, owner := setUpOwner[*slimWidget](t, "Widget")
@@ -101,6 +110,15 @@ func TestPruneAfterAFailedWrite(t *testing.T) {
 			_, _ = s.Create(t.Context(), first, named("new"))
 			return s.Prune(t.Context(), first, apply(s, "a", nil))
 		}},
+		"one of two generated children is left out": {reconcile: func(s secretSet) error {
+			generated := func(prefix string) *corev1.Secret {
+				return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: prefix}}
+			}
+			_, _ = s.Create(t.Context(), first, generated("first-"))
+			_, err := s.Create(t.Context(), first, generated("succeeds-"))
+			mustSucceed(t, err)
+			return s.Prune(t.Context(), first, named("a"))
+		}},
 		"an invalid configuration is left out": {reconcile: func(s secretSet) error {
 			_, _ = s.Apply(t.Context(), first, child.Unstructured{"metadata": map[string]any{"name": "a", "labels": 1}})
 			return s.Prune(t.Context(), first)
@@ -135,6 +153,9 @@ func TestPruneAfterAFailedWrite(t *testing.T) {
 			kube.PrependReactor("*", "secrets", func(action clienttesting.Action) (bool, runtime.Object, error) {
 				if deletion, ok := action.(clienttesting.DeleteActionImpl); ok {
 					deleted = append(deleted, deletion.Name)
+				}
+				if create, ok := action.(clienttesting.CreateActionImpl); ok && create.Object.(*corev1.Secret).GenerateName == "succeeds-" {
+					return true, named("succeeds-1"), nil
 				}
 				patch, _ := action.(clienttesting.PatchActionImpl)
 				// Like a real client, return an empty object together with the error.
