@@ -6,8 +6,11 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	kubefake "k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/fake"
@@ -50,5 +53,20 @@ func TestDrainTakesItsTimeoutWhateverTheAPIServersClockSays(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestEmptyFirstPageDoesNotMeanThatThePodsHaveTerminated(t *testing.T) {
+	for token, want := range map[string]bool{"": true, "more": false} {
+		kube := kubefake.NewClientset()
+		kube.PrependReactor("list", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+			return true, &corev1.PodList{ListMeta: metav1.ListMeta{Continue: token}}, nil
+		})
+
+		got, err := newController(t, kube, fake.NewSimpleClientset()).podsHaveTerminated(t.Context(), &appsv1.Deployment{})
+
+		if got != want || err != nil {
+			t.Errorf("the continue token %q: got %t and the error %v, want %t", token, got, err, want)
+		}
 	}
 }
