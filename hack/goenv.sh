@@ -6,7 +6,7 @@
 #
 # Go's build cache is keyed by these settings. The control plane, the demo, the tests and the
 # linters all use them, so that client-go is compiled only once. Releases and benchmarks do not use
-# them. Keep the flags in sync with pkg/controller/controllertest/controlplane/release.go.
+# them. Keep the flags in sync with pkg/testing/controlplane/release.go.
 export CGO_ENABLED=0 GOGC=400 GOMEMLIMIT=2GiB
 GOFLAGS="$(go env GOFLAGS) '-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false"
 export GOFLAGS

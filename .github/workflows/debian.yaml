@@ -33,7 +33,7 @@ jobs:
           /go/pkg/mod
           ~/.cache/go-build
           ~/.cache/steadwatch/controlplane
-        key: go-${{ inputs.script }}-${{ hashFiles('**/go.sum', 'pkg/controller/controllertest/controlplane/binaries/pinned.mod') }}
+        key: go-${{ inputs.script }}-${{ hashFiles('**/go.sum', 'pkg/testing/controlplane/binaries/pinned.mod') }}
         restore-keys: go-${{ inputs.script }}-
     - run: '"$SCRIPT"'
       env:

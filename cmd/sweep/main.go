@@ -18,7 +18,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep"
 )
 
 const (

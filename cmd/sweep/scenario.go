@@ -15,7 +15,7 @@ import (
 	strictjson "sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep"
 )
 
 // scenarioFile is the YAML form of a sweep.Scenario. Paths in the file are relative to the file's

@@ -17,7 +17,7 @@ import (
 	"example.com/platform/generated/clientset/versioned"
 	"example.com/platform/generated/clientset/versioned/scheme"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+	"github.com/steadwatch/steadwatch/pkg/manager"
 )
 
 // name is used to name the Leases, as the source of Events, and as the field manager.

@@ -17,7 +17,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep"
 )
 
 // newScenario returns a scenario for this program, without steps.

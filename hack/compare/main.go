@@ -34,8 +34,8 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
 // ours names the contender that the others are compared with.

@@ -21,13 +21,13 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
-	"github.com/steadwatch/steadwatch/pkg/controller/explain"
 	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/scheme"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+	"github.com/steadwatch/steadwatch/pkg/manager/explain"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // Controllers holds the WebApp and ApplicationRoute controllers that run in the test's process.

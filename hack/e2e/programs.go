@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
 // LookPath returns the path of a program. If it is not installed, the test is skipped, which fails CI.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
 // StartPrometheus runs Prometheus with a configuration until the test ends, and returns its address.

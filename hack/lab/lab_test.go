@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
 const (

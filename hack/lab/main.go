@@ -23,7 +23,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
 func main() {

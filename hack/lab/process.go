@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
 var errSilent = errors.New("byhand-plain has fallen silent")

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+	"github.com/steadwatch/steadwatch/pkg/manager"
 )
 
 const usage = `Runs a workload on Steadwatch's queue and on client-go's queue, using a fake clock, and compares the results.

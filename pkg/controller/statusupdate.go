@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
+	"github.com/steadwatch/steadwatch/pkg/internal/statusfield"
 )
 
 // isStatusUpdate reports whether an update is known to have changed only the status. Comparing

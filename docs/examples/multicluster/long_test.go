@@ -5,7 +5,7 @@ package main
 import (
 	"testing"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
 )
 
 // The cluster accepts connections and requests, but never responds.

@@ -8,9 +8,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
-	"github.com/steadwatch/steadwatch/pkg/controller/manager"
+	"github.com/steadwatch/steadwatch/pkg/manager"
+	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 func TestClusterRefusesConnections(t *testing.T) {

@@ -20,8 +20,8 @@ import (
 	"k8s.io/client-go/util/cert"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // TestTraefik sends real requests through a real gateway, which the namespaced installation configures.

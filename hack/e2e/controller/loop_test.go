@@ -25,10 +25,10 @@ import (
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
-	"github.com/steadwatch/steadwatch/pkg/controller/manager"
 	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+	"github.com/steadwatch/steadwatch/pkg/manager"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // plainController runs our queue on client-go's informers, without a manager. It watches the

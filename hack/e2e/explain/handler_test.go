@@ -6,7 +6,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/explain"
+	"github.com/steadwatch/steadwatch/pkg/manager/explain"
 )
 
 // debugHandler returns the handler that the fixture's controllers would serve on their debug

@@ -16,9 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // go test -C hack ./e2e/explain -run TestPage -update
@@ -187,7 +187,7 @@ func recordPage(f *e2e.Fixture, debug, file string) {
 	}
 	data, err := json.Marshal(recording)
 	f.Must(err)
-	page, err := os.ReadFile("../../../pkg/controller/explain/page.html")
+	page, err := os.ReadFile("../../../pkg/manager/explain/page.html")
 	f.Must(err)
 	text := strings.Replace(string(page), "const recording = null", "const recording = "+string(data), 1)
 	f.Must(os.WriteFile(file, []byte(text), 0o600))

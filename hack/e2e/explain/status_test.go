@@ -10,8 +10,8 @@ import (
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/explain"
 	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/manager/explain"
 )
 
 // A Node is cluster-scoped, has a condition type of its own, and at first no Ready condition.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
 )
 
 // The writes to the Deployments of one namespace hang, as they do behind a dead admission webhook.

@@ -28,9 +28,9 @@ import (
 	watchtools "k8s.io/client-go/tools/watch"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
 var historyDuration = flag.Duration("history", 2*time.Minute, "for how long TestHistory writes")

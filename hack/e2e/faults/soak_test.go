@@ -19,7 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
 )
 
 var soakDuration = flag.Duration("soak", 10*time.Minute, "for how long TestSoak makes changes and faults")

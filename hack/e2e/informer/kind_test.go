@@ -13,10 +13,10 @@ import (
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	platform "github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 func init() { utilruntime.Must(platform.AddToScheme(scheme.Scheme)) }

@@ -14,9 +14,9 @@ import (
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	listers "github.com/steadwatch/steadwatch/pkg/generated/listers/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // untypedRoute returns an ApplicationRoute, which is undecodable if timeout is not a valid

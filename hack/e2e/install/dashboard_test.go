@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // TestDashboard sends every query of the dashboard to a Prometheus that scrapes a leader, its standby, a shard and

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 const teamLabelPolicy = `

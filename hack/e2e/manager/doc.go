@@ -1,2 +1,2 @@
-// Package manager tests pkg/controller/manager and the process cmd/controller on a real API server.
+// Package manager tests pkg/manager and the process cmd/controller on a real API server.
 package manager

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 const (

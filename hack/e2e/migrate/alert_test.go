@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // Prometheus also loads the manager's alerts. This operator does not use the manager, so none of

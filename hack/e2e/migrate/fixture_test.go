@@ -18,9 +18,9 @@ import (
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 var plane controlplane.Shared

@@ -8,8 +8,8 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
+	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
 )
 
 // A watch goes silent on a connection that still responds to pings. Plain controller-runtime never notices.

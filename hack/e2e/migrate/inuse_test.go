@@ -21,9 +21,9 @@ import (
 	"example.com/platform/generated/informers/externalversions"
 	listers "example.com/platform/generated/listers/example/v1"
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 const inUseFinalizer = "example.com/in-use"

@@ -23,7 +23,7 @@ import (
 	api "example.com/platform/apis/example/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // docs/guides/migrate.md quotes from here to the end of newFairQueue.

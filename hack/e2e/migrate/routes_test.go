@@ -19,8 +19,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // This file runs an operator on controller-runtime twice: with Steadwatch's informers, and without.

@@ -24,10 +24,10 @@ import (
 	"example.com/platform/generated/clientset/versioned"
 	"example.com/platform/generated/informers/externalversions"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/faultproxy"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
+	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep"
 )
 
 // docs/guides/migrate.md quotes the lines of this file that call ReadYourWrites.

@@ -17,7 +17,7 @@ import (
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/sweep"
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep"
 )
 
 const goneBeforePods = "the WebApp is gone before its pods"

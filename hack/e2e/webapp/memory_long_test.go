@@ -18,7 +18,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
 var largeWebApps = flag.Int("large-webapps", 20, "how many WebApps TestLargestWebAppsFitTheMemoryLimit stores")

@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // TestRollouts runs on a control plane where Deployments get pods.

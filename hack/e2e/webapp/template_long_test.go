@@ -11,7 +11,7 @@ import (
 	"testing/fstest"
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
 func TestManyGeneratedTemplates(t *testing.T) {

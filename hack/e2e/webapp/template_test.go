@@ -20,7 +20,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/hack/e2e"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // randomPodSpec returns a valid pod spec in YAML, rich in values that the API server defaults or normalizes.

@@ -13,8 +13,8 @@ import (
 
 	"example.com/platform/generated/clientset/versioned"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/controlplane"
-	"github.com/steadwatch/steadwatch/pkg/controller/controllertest/poll"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
 // CheckOutput tests that the controller started by run prints every change to a Foo. The test's API

@@ -60,7 +60,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
+	"github.com/steadwatch/steadwatch/pkg/internal/statusfield"
 	"github.com/steadwatch/steadwatch/pkg/internal/untrusted"
 )
 

@@ -22,8 +22,8 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/internal/statusfield"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
+	"github.com/steadwatch/steadwatch/pkg/internal/statusfield"
 )
 
 // describe returns a line for each condition, such as "Ready=False Paused: the rollout is paused".

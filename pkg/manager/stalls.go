@@ -1,0 +1,103 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/manager/internal/stall"
+)
+
+const (
+	stallCheckInterval = time.Minute
+	stallLogInterval   = 10 * time.Minute
+)
+
+// recordProgress returns a reconcile function that calls next, and records which spec it has seen.
+func (c *managedController) recordProgress(next controller.ReconcileFunc) controller.ReconcileFunc {
+	return func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+		var reconciled metav1.Object // stays nil if next panics
+		defer func() { c.progress.RecordReconcile(reconciled) }()
+		o := cachedObject(c.primary, key)
+		result, err := next(ctx, key)
+		reconciled = o
+		return result, err
+	}
+}
+
+// reportStalls keeps the gauge of stalled objects up to date and logs them, until ctx is canceled.
+// Call it only in the leader.
+func (c *managedController) reportStalls(ctx context.Context) {
+	var loggedAt time.Time
+	wait.UntilWithContext(ctx, func(context.Context) {
+		stalled, mayLog := c.findStalls(), time.Since(loggedAt) >= stallLogInterval
+		if c.isStopping() { // the queue takes no more keys
+			stalled = map[stall.Stage][]cache.ObjectName{stall.Worker: stalled[stall.Worker]}
+		}
+		for _, stage := range stall.Stages {
+			c.metrics.SetStalled(string(stage), len(stalled[stage]))
+			if keys := stalled[stage]; len(keys) > 0 && mayLog {
+				loggedAt = time.Now()
+				why, advice := stage.Describe()
+				klog.FromContext(ctx).Error(nil, "Changes are being ignored",
+					"controller", c.name, "objects", len(keys), "object", keys[0], "reason", why, "fix", advice)
+			}
+		}
+	}, stallCheckInterval)
+}
+
+// findStalls returns the keys whose changes the controller ignores, by stage. It sends no request,
+// and does not wait for an event handler, an index function or a reconcile.
+func (c *managedController) findStalls() map[stall.Stage][]cache.ObjectName {
+	c.progress.Observe(c.unpausedObjects)
+	entries, stalled := c.queue.Entries(), map[stall.Stage][]cache.ObjectName{}
+	queue := stall.NewQueueState(time.Now(), c.queue.Options(), entries, c.queue.Recent())
+	check := func(key cache.ObjectName, e controller.Entry, o stall.Object) {
+		// A cache that has not synced has its own alerts.
+		if stage, isStalled := stall.Check(queue, e, o); isStalled && informer.SyncError(key.Namespace, c.required...) == nil {
+			stalled[stage] = append(stalled[stage], key)
+		}
+	}
+
+	unchecked := map[cache.ObjectName]controller.Entry{}
+	for _, e := range entries {
+		unchecked[e.Key] = e
+	}
+	for o := range c.unpausedObjects {
+		key := cache.MetaObjectToName(o)
+		needsReconcile, since := c.progress.NeedsReconcile(o)
+		progress := stall.Object{NeedsReconcile: needsReconcile, HasOutdatedStatus: stall.HasOutdatedStatus(o), Since: since}
+		check(key, unchecked[key], progress)
+		delete(unchecked, key)
+	}
+	for key, e := range unchecked {
+		check(key, e, stall.Object{})
+	}
+	return stalled
+}
+
+// unpausedObjects yields the primary objects that are not paused.
+func (c *managedController) unpausedObjects(yield func(metav1.Object) bool) {
+	for _, i := range c.primary {
+		for _, o := range i.Items() {
+			if isPaused := c.isPausable && controller.IsPaused(o); !isPaused && !yield(o) {
+				return
+			}
+		}
+	}
+}
+
+// checkLiveness returns an error if the controller's reconciles appear to be deadlocked.
+func (c *managedController) checkLiveness() error {
+	if c.progress.IsDeadlocked(c.queue.Options().ReconcileTimeout, c.queue.Entries) {
+		return fmt.Errorf("controller %s: several reconciles hang, and none has ended since they started", c.name)
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package controllertest
+
+import (
+	"cmp"
+	"errors"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+	"github.com/steadwatch/steadwatch/pkg/manager"
+)
+
+// Fixture holds a controller for a unit test. Its informers and workers are never started. The test
+// fills the caches and calls Reconcile itself, so the caches do not show the controller's writes.
+type Fixture struct {
+	// Reconcile calls the controller as a manager does, so it skips a paused object if the
+	// controller is pausable.
+	Reconcile controller.ReconcileFunc
+
+	t     testing.TB
+	scope *shared.Scope
+}
+
+// NewFixture calls a controller's setup function, which should use fake clientsets. It fails the
+// test if the setup function returns an error, or if its informers or event handlers are invalid.
+func NewFixture(t testing.TB, setup manager.SetupFunc) *Fixture {
+	t.Helper()
+	scope := shared.NewFactory(&rest.Config{}, shared.FactoryOptions{}).NewScope(t.Context())
+	queue := controller.NewQueue("test", controller.Options{})
+	t.Cleanup(queue.ShutDown)
+	c, err := setup(scope, queue)
+	if err := errors.Join(cmp.Or(err, c.Validate()), scope.Err(), queue.Validate()); err != nil {
+		t.Fatalf("set up the controller: %v", err)
+	}
+	return &Fixture{Reconcile: c.SkipPaused("test", &record.FakeRecorder{}), t: t, scope: scope}
+}
+
+// AddToCache stores a copy of the object in each informer of the resource, and replaces an earlier
+// version of the object. It applies no selectors or transforms, and calls no event handlers. It
+// fails the test if the controller has no informer for the resource.
+func (f *Fixture) AddToCache(resource schema.GroupVersionResource, object informer.Object) {
+	f.t.Helper()
+	found := false
+	for _, i := range f.scope.Informers() {
+		if i.Resource() != resource {
+			continue
+		}
+		found = true
+		if err := i.GetIndexer().Add(object.DeepCopyObject()); err != nil {
+			f.t.Fatal(err)
+		}
+	}
+	if !found {
+		f.t.Fatalf("the setup function has requested no informer for %v", resource)
+	}
+}

@@ -1,0 +1,98 @@
+package sweep
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"syscall"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/internal/kubeconfig"
+)
+
+// runInfo describes a run to its controller. The context of every Controller holds a runInfo.
+type runInfo struct {
+	namespace string
+	log       io.Writer
+	expand    func(text string) string // replaces $NAMESPACE and the port variables
+}
+
+type runKey struct{}
+
+func runOf(ctx context.Context) runInfo { return ctx.Value(runKey{}).(runInfo) }
+
+// Namespace returns the namespace that the sweep created for the current run. ctx must be the
+// context that was passed to the scenario's Controller or Actor, or be derived from it.
+func Namespace(ctx context.Context) string { return runOf(ctx).namespace }
+
+// Program runs a controller as a separate process. The environment of the process contains only
+// PATH, a HOME that is an empty directory, a KUBECONFIG for the test cluster, and Env. This
+// prevents the controller from finding your real cluster.
+//
+// These variables are replaced in Command and Env:
+//
+//   - $KUBECONFIG is the path of the kubeconfig file.
+//   - $NAMESPACE is the namespace of the run.
+//   - $PORT1, $PORT2 and so on are free TCP ports. Each variable has the same value in all programs
+//     and steps of a run.
+type Program struct {
+	// Command holds the binary and its arguments.
+	Command []string
+	// Env holds additional environment variables.
+	Env map[string]string
+	// Dir is the working directory. The default is the current directory.
+	Dir string
+}
+
+var kubeconfigVariable = regexp.MustCompile(`\$KUBECONFIG\b`)
+
+// Run starts the process and waits for it to exit. When ctx is canceled, Run kills the process and
+// its children. Run can be used as a [Controller], and works only with a context that the sweep
+// passed to it.
+func (p Program) Run(ctx context.Context, config *rest.Config) error {
+	if len(p.Command) == 0 {
+		return errors.New("the program has no command")
+	}
+	dir, err := os.MkdirTemp("", "sweep-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	home, kubeconfigFile := filepath.Join(dir, "home"), filepath.Join(dir, "kubeconfig")
+	config = rest.CopyConfig(config)
+	config.BearerToken = "unused" // Without credentials, kubectl prompts for them.
+	if err := errors.Join(os.Mkdir(home, 0o700), kubeconfig.Write(kubeconfigFile, config, "sweep", Namespace(ctx))); err != nil {
+		return err
+	}
+
+	expand := func(text string) string {
+		return kubeconfigVariable.ReplaceAllLiteralString(runOf(ctx).expand(text), kubeconfigFile)
+	}
+	var command []string
+	for _, word := range p.Command {
+		command = append(command, expand(word))
+	}
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Dir, cmd.Env = p.Dir, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "KUBECONFIG=" + kubeconfigFile}
+	for name, value := range p.Env {
+		cmd.Env = append(cmd.Env, name+"="+expand(value))
+	}
+	cmd.Stdout, cmd.Stderr = runOf(ctx).log, runOf(ctx).log
+	cmd.SysProcAttr, cmd.WaitDelay = cmp.Or(controlplane.ChildAttributes(), &syscall.SysProcAttr{Setpgid: true}), time.Second
+	killGroup := func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.Cancel = killGroup
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	err = cmd.Wait()
+	_ = killGroup() // an error only means that no children were left
+	return err
+}

@@ -1,0 +1,48 @@
+package sweep
+
+import (
+	"encoding/base64"
+	"slices"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/compare"
+)
+
+// newRedactor returns a function that replaces each of the given texts with "<hidden>". Texts
+// shorter than 4 bytes are not replaced. The report redacts values, messages and the log, but never
+// object names or field paths.
+func newRedactor(texts []string) func(string) string {
+	const shortest = 4 // Hiding each "1" would make the report unreadable.
+	texts = slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return len(text) < shortest })
+	// Replace longer texts first, because one text can be a prefix of another.
+	slices.SortFunc(texts, func(a, b string) int { return len(b) - len(a) })
+	var replacements []string
+	for _, text := range texts {
+		replacements = append(replacements, text, compare.Hidden)
+	}
+	return strings.NewReplacer(replacements...).Replace
+}
+
+// secretTexts returns the strings to redact so that a report does not leak the data of the given
+// Secrets. It returns each value in base64, and each line of the decoded value. A line is returned
+// both unchanged and normalized by n, each with and without escaping.
+func secretTexts(secrets Objects, n *compare.Normalizer) (texts []string) {
+	for _, secret := range secrets {
+		data, _, _ := unstructured.NestedStringMap(secret.Object, "data") // data is optional
+		for _, encoded := range data {
+			texts = append(texts, encoded)
+			decoded, _ := base64.StdEncoding.DecodeString(encoded) // validated by the API server
+			for line := range strings.Lines(string(decoded)) {
+				line = strings.TrimSpace(line)
+				for _, form := range []string{line, n.Text(line)} {
+					quoted := strconv.Quote(form)
+					texts = append(texts, form, quoted[1:len(quoted)-1])
+				}
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(texts)))
+}
