@@ -17,21 +17,22 @@ build: ## compile the controller, the kubectl plugin and the other programs in c
 
 .PHONY: demo
 demo: ## compare Steadwatch with client-go under four faults, on a local control plane; runs until Ctrl-C, unless ARGS=-once
-	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ github.com/steadwatch/steadwatch/cmd/controller ./demo && bin/demo $(ARGS)
+	@$(COMPILE) -ldflags=-w -o bin/ ./cmd/controller
+	@$(COMPILE) -C examples -ldflags=-w -o ../bin/ ./demo && bin/demo $(ARGS)
 
 .PHONY: lab
 lab: ## follow one change through the informer pipeline, on a local control plane; docs/tutorials/pipeline.md has exercises
-	@$(COMPILE) -C hack -ldflags=-w -o ../bin/ example.com/platform/byhand-plain ./lab && bin/lab
+	@$(COMPILE) -C examples -ldflags=-w -o ../bin/ ./byhand-plain ./lab && bin/lab
 
 # "make test" tests the packages in these directories, and "make test-e2e" tests all other packages.
-QUICK_TESTS = ^(pkg/|cmd/|docs$$|hack/e2e/smoke$$)
+QUICK_TESTS = ^(pkg/|cmd/|docs$$|test/e2e/smoke$$)
 
 .PHONY: test
 test: ## test the library and both controllers, on a real API server; WHAT=webapp selects from all packages; ARGS are flags for go test
 	WHAT=$${WHAT:-'$(QUICK_TESTS)'} hack/goenv.sh hack/test.sh $(ARGS)
 
 .PHONY: test-e2e
-test-e2e: ## run the remaining tests: the end-to-end tests, the examples and the programs in hack
+test-e2e: ## run the remaining tests: the end-to-end tests, the examples and the tools
 	EXCEPT='$(QUICK_TESTS)' hack/goenv.sh hack/test.sh $(ARGS)
 
 .PHONY: test-race
@@ -40,7 +41,7 @@ test-race: ## run both sets of tests with the race detector; this recompiles eve
 
 .PHONY: sweep
 sweep: ## run the fault sweep (docs/guides/sweep.md) on both controllers, without the race detector; SCENARIOS=app- selects scenarios
-	WHAT=hack/e2e/sweep hack/goenv.sh hack/test.sh -tags long -timeout 90m -run '^TestSweep$$/$(or $(SCENARIOS),.)' $(ARGS)
+	WHAT=test/e2e/sweep hack/goenv.sh hack/test.sh -tags long -timeout 90m -run '^TestSweep$$/$(or $(SCENARIOS),.)' $(ARGS)
 
 # The limits and figures in the long tests were measured on the pinned version of Kubernetes.
 test-long test-nightly: override export STEADWATCH_K8S = pinned
@@ -61,7 +62,7 @@ test-next-client-go: ## run the library's tests with client-go 0.38, in a tempor
 
 .PHONY: compare
 compare: build ## benchmark Steadwatch against client-go and controller-runtime; ARGS=-h lists the flags
-	go build -C hack -o ../bin/ ./compare/...
+	go build -C test -o ../bin/ ./compare/...
 	bin/compare $(ARGS)
 
 .PHONY: fuzz
@@ -81,7 +82,7 @@ generate: ## regenerate the deepcopy functions, clientset, listers, apply config
 
 .PHONY: simulate
 simulate: ## compare Steadwatch's queue with client-go's on a simulated workload; ARGS=-h lists the flags
-	@hack/goenv.sh go build -C hack -ldflags=-w -o ../bin/ ./simulate && bin/simulate $(ARGS)
+	@hack/goenv.sh go build -C examples -ldflags=-w -o ../bin/ ./simulate && bin/simulate $(ARGS)
 
 .PHONY: up
 up: ## start a control plane in .run/ and leave it running
@@ -106,7 +107,7 @@ release: bin/release ## write the artifacts of VERSION to bin/VERSION
 # This target is phony, because only the go command knows whether the binary is up to date.
 .PHONY: bin/release
 bin/release:
-	@go build -C hack -o ../bin/ ./release
+	@go build -C hack/tools -o ../../bin/ ./release
 
 .PHONY: clean
 clean: down ## stop the control plane and remove bin/

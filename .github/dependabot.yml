@@ -1,7 +1,7 @@
 version: 2
 updates:
 - package-ecosystem: gomod
-  directories: [/, /hack, /docs/examples]
+  directories: [/, /examples, /test, /hack/tools]
   schedule:
     interval: weekly
   groups:

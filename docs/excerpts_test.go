@@ -10,8 +10,8 @@ import (
 
 // Every block of Go in these pages must be quoted from the examples, which are compiled and tested.
 func TestExcerptsMatchTheExamples(t *testing.T) {
-	sources := read(t, "examples/*.go") + read(t, "examples/*/main.go") + read(t, "examples/*/sweep_test.go") +
-		read(t, "examples/billing/*.go") + read(t, "../pkg/controller/reconcile/child/recipes_system_test.go") +
+	sources := read(t, "../examples/*.go") + read(t, "../examples/*/main.go") + read(t, "../examples/*/sweep_test.go") +
+		read(t, "../examples/billing/*.go") + read(t, "../pkg/controller/reconcile/child/recipes_system_test.go") +
 		read(t, "../pkg/controller/applicationroute/dependencies.go")
 	for _, page := range []string{
 		"tutorials/*.md", "guides/by-hand.md", "guides/caches.md", "guides/children.md", "guides/deploy-an-operator.md",
@@ -30,9 +30,9 @@ func TestExcerptsMatchTheExamples(t *testing.T) {
 }
 
 // The lines that the diffs in migrate.md add or show as context must be quoted from the tested
-// operators in hack/e2e/migrate.
+// operators in test/e2e/migrate.
 func TestDiffsMatchTheMigratedOperators(t *testing.T) {
-	source := read(t, "../hack/e2e/migrate/operators_test.go")
+	source := read(t, "../test/e2e/migrate/operators_test.go")
 	diffs := regexp.MustCompile("(?s)```diff(\n.*?)```").FindAllStringSubmatch(read(t, "guides/migrate.md"), -1)
 	if len(diffs) != 5 {
 		t.Errorf("got %d diffs, want one for each of five kinds of operators", len(diffs))
@@ -52,7 +52,7 @@ func TestSectionsOfTheMigrationGuideQuoteTheirTests(t *testing.T) {
 		"Read your own writes":                    "writes_test.go",
 		"Keep client-go's informer for one kind":  "exception_test.go",
 	} {
-		source := read(t, "../hack/e2e/migrate/"+file)
+		source := read(t, "../test/e2e/migrate/"+file)
 		_, section, _ := strings.Cut(read(t, "guides/migrate*.md"), "## "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n#")
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(section, -1)

@@ -2,7 +2,7 @@
 # Runs a command that can be silent for minutes. The first argument describes the command. It is
 # printed to standard error at the start, and then every 15 seconds:
 #
-#   hack/progress.sh "compiling the demo" go build -C hack ./demo
+#   hack/progress.sh "compiling the demo" go build -C examples ./demo
 what=$1
 shift
 echo "$what" >&2

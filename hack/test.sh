@@ -5,24 +5,30 @@
 #   make test WHAT=webapp ARGS="-run TestErrorsBackOff"
 #
 # WHAT and EXCEPT are extended regular expressions. A package is tested if its directory, such as
-# hack/e2e/webapp, matches WHAT and does not match EXCEPT. By default, all packages are tested.
+# test/e2e/webapp, matches WHAT and does not match EXCEPT. By default, all packages are tested.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 results=bin/test.json
 
-# The module in hack requires the other two modules, so one go command can test all three in one
-# pool. The end-to-end tests take longest, and therefore start first.
-packages=$(
-  for pattern in ./e2e/... ./... example.com/platform/... github.com/steadwatch/steadwatch/...; do
-    go list -C hack -find -f '{{.ImportPath}}' "$pattern" || exit
+# select_packages prints the packages that match WHAT and EXCEPT. Its arguments are the directory of
+# a module, and patterns for go list.
+select_packages() {
+  local pattern
+  for pattern in "${@:2}"; do
+    go list -C "$1" -find -f '{{.ImportPath}}' "$pattern" || exit
   done | WHAT=${WHAT:-.} EXCEPT=${EXCEPT:-^$} awk '{
     directory = $0
     sub(/^github.com\/steadwatch\/steadwatch\//, "", directory)
-    sub(/^example.com\/platform/, "docs/examples", directory)
+    sub(/^example.com\/platform/, "examples", directory)
     if (!seen[$0]++ && directory ~ ENVIRON["WHAT"] && directory !~ ENVIRON["EXCEPT"]) print
   }'
-) || exit
-if [ -z "$packages" ]; then
+}
+
+# The module in test requires the root module and the examples, so one go command can test all three
+# in one pool. The end-to-end tests take longest, and therefore start first.
+packages=$(select_packages test ./e2e/... ./... example.com/platform/... github.com/steadwatch/steadwatch/...) || exit
+tools=$(select_packages hack/tools ./...) || exit
+if [ -z "$packages$tools" ]; then
   echo "WHAT=${WHAT-}: no package matches: use part of a package's directory name, such as webapp or pkg/informer" >&2
   exit 1
 fi
@@ -39,8 +45,13 @@ fi
 # cache, which does not know the sources of the programs that tests build. "make verify" runs vet.
 # gotestsum prints a line for each package, followed by the output of each failed test. The output
 # of the other tests, such as the table of TestFaults, is in the results file.
-hack/progress.sh "testing" go test -C hack -json -count=1 -vet=off -timeout 30m -p 3 -parallel 8 $packages "$@" |
-  bin/gotestsum --format-hide-empty-pkg --hide-summary skipped --jsonfile "$results" --raw-command -- cat
+go_test() { hack/progress.sh "testing" go test -C "$1" -json -count=1 -vet=off -timeout 30m -p 3 -parallel 8 "${@:2}"; }
+(
+  status=0
+  [ -z "$packages" ] || go_test test $packages "$@" || status=$?
+  [ -z "$tools" ] || go_test hack/tools $tools "$@" || status=$?
+  exit $status
+) | bin/gotestsum --format-hide-empty-pkg --hide-summary skipped --jsonfile "$results" --raw-command -- cat
 status=$?
 
 # skip_reasons prints the message of each skipped test, which is the last line that it has logged.

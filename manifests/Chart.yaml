@@ -1,6 +1,6 @@
 # The chart is in this directory because it includes the CRDs, the alert rules and the dashboard, and Helm cannot read
 # files outside a chart. Its templates give the same objects as the kustomizations, so change both.
-# TestChartMatchesKustomize in hack/e2e/install compares them.
+# TestChartMatchesKustomize in test/e2e/install compares them.
 apiVersion: v2
 name: steadwatch
 description: The WebApp and ApplicationRoute controllers

@@ -10,7 +10,7 @@ import (
 )
 
 // A tenant's pod can impersonate a leader, so a leader's response is untrusted. The remaining
-// behavior of the plugin is tested in hack/e2e/explain, with kubectl and an API server.
+// behavior of the plugin is tested in test/e2e/explain, with kubectl and an API server.
 
 // queryLeader queries a fake leader that responds with body. It skips the port forwarding.
 func queryLeader(t *testing.T, body string) (string, error) {

@@ -1,6 +1,6 @@
 package main
 
-// hack/e2e/scaffold builds and tests the projects that this command creates.
+// test/e2e/scaffold builds and tests the projects that this command creates.
 
 import (
 	"os"

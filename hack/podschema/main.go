@@ -2,7 +2,7 @@
 // generated WebApp CRD, in place. Kubebuilder markers cannot make these changes, because the Go
 // types belong to Kubernetes. hack/update-codegen.sh runs podschema after controller-gen:
 //
-//	go run -C hack ./podschema ../manifests/crd/platform.tejo.dev_webapps.yaml
+//	go run ./hack/podschema manifests/crd/platform.tejo.dev_webapps.yaml
 //
 // # Limits
 //

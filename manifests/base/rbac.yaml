@@ -1,4 +1,4 @@
-# The permissions of the controller, and of the users of its APIs. TestInstall in hack/e2e/install runs the controller with
+# The permissions of the controller, and of the users of its APIs. TestInstall in test/e2e/install runs the controller with
 # no others.
 apiVersion: v1
 kind: ServiceAccount

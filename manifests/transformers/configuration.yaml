@@ -1,4 +1,4 @@
-# TestKustomizeRewritesEveryReference in hack/e2e/install compares these fields with the schemas of the CRDs.
+# TestKustomizeRewritesEveryReference in test/e2e/install compares these fields with the schemas of the CRDs.
 
 # kustomize finds the images of containers and image volumes in the template by itself.
 images:

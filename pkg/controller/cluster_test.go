@@ -28,7 +28,7 @@ import (
 const requestTime = 5 * time.Millisecond
 
 // cluster simulates the ConfigMaps in the namespace "n" and one watch on them. It runs on a fake
-// clock, so that a test can follow a loop for minutes. hack/e2e/controller tests loops on a real
+// clock, so that a test can follow a loop for minutes. test/e2e/controller tests loops on a real
 // API server.
 type cluster struct {
 	mu       sync.Mutex

@@ -23,7 +23,7 @@ import (
 //   - A change of the Widget or a consistent read advances the watch cache.
 //   - A watch gets 410 Gone if it starts more than 100 changes and 90 seconds ago.
 //
-// TestBookmarks in hack/e2e/faults checks the first three points on a real API server.
+// TestBookmarks in test/e2e/faults checks the first three points on a real API server.
 type simulatedServer struct {
 	*fakeServer
 	hasBookmarks bool // false for a resource without a watch cache, such as Events

@@ -26,7 +26,7 @@ import (
 // apiServer is an in-memory API server behind an http.RoundTripper, so that it works in a synctest
 // bubble. It serves get, list, watch, create and update for any namespaced resource, in JSON.
 // Objects can be deleted only with the delete method. No event is sent when an object stops
-// matching a selector. The tests with a real API server are in hack/e2e/manager.
+// matching a selector. The tests with a real API server are in test/e2e/manager.
 type apiServer struct {
 	mu       sync.Mutex
 	objects  map[objectKey]*unstructured.Unstructured

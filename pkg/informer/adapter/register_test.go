@@ -26,7 +26,7 @@ var (
 	pods       = corev1.SchemeGroupVersion.WithResource("pods")
 )
 
-// The test for a generated factory of custom resources is in hack/e2e/migrate.
+// The test for a generated factory of custom resources is in test/e2e/migrate.
 func TestRegisterRefusesTheResourceOfAnotherType(t *testing.T) {
 	type slimPod struct{ metav1.PartialObjectMetadata }
 	for _, test := range []struct {

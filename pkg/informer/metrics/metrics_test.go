@@ -15,7 +15,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-// The values of the metrics are tested in hack/e2e/migrate, on a real API server.
+// The values of the metrics are tested in test/e2e/migrate, on a real API server.
 
 type unreachable struct{}
 

@@ -28,7 +28,7 @@ import (
 )
 
 // The tests of this package use a real informer and a real queue, a fake API server and a fake clock. Those with a real
-// API server are in hack/e2e/explain.
+// API server are in test/e2e/explain.
 
 func TestMain(m *testing.M) {
 	// Keep only the error handler that logs. The second handler sleeps until 1 ms after the

@@ -1,5 +1,5 @@
 # Everyday reasons why a pod does not run, each with the statuses that a kubelet or the scheduler reports in turn while it
-# lasts. want is the Summary for all of them, with POD for the pod's name. hack/e2e/explain writes the first of each to a real
+# lasts. want is the Summary for all of them, with POD for the pod's name. test/e2e/explain writes the first of each to a real
 # API server.
 - name: image
   want: cannot pull the image web:1 (container app of pod POD).

@@ -1,9 +1,0 @@
-// Package child tests pkg/controller/reconcile/child against an unconditional forced apply.
-//
-// Each run performs the same steps on two objects. A child.Set reconciles the first object. The
-// second object, the twin, receives a forced server-side apply on every reconcile. The two must
-// stay equal. The control plane has no controllers, so that a run depends only on its seed. Most
-// runs also confront the Set with objects of other users, which must stay unchanged.
-//
-//	go test -C hack ./e2e/child -run Random -seed 1000 -seeds 100 -v
-package child

@@ -1,9 +1,0 @@
-package manager
-
-import (
-	"testing"
-
-	"github.com/steadwatch/steadwatch/hack/e2e"
-)
-
-func TestMain(m *testing.M) { e2e.Main(m) }

@@ -1,0 +1,114 @@
+package explain
+
+import (
+	"bytes"
+	"context"
+	"image"
+	"image/color"
+	"image/png"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/chromedp"
+
+	"github.com/steadwatch/steadwatch/test/e2e"
+)
+
+// browser is a tab of a headless Chromium.
+type browser struct {
+	*testing.T
+	tab       context.Context
+	requested sync.Map // the keys are the URLs that the page has requested
+}
+
+func newBrowser(t *testing.T) *browser {
+	t.Helper()
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(e2e.LookPath(t, "chromium")),
+		chromedp.DisableGPU, chromedp.Flag("disable-component-update", true), chromedp.StartTimeout(3*time.Minute))
+	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
+	t.Cleanup(stop)
+	tab, closeTab := chromedp.NewContext(allocator)
+	t.Cleanup(closeTab)
+
+	b := &browser{T: t, tab: tab}
+	err := chromedp.Listen(tab, func(event any) {
+		if sent, ok := event.(*network.EventRequestWillBeSent); ok {
+			b.requested.Store(sent.Request.URL, true)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// perform runs an action in the tab and returns its result.
+func perform[T any](b *browser, action chromedp.Action[T]) T {
+	b.Helper()
+	result, err := chromedp.Run(b.tab, action)
+	if err != nil {
+		b.Fatal(err)
+	}
+	return result
+}
+
+// eval returns the value of a JavaScript expression as text.
+func (b *browser) eval(expression string) string {
+	b.Helper()
+	return perform(b, chromedp.Evaluate[string]("String("+expression+")"))
+}
+
+// show sets the size of the window and the color scheme, "light" or "dark".
+func (b *browser) show(width, height int64, scheme string) {
+	b.Helper()
+	options := []chromedp.EmulateViewportOption{chromedp.EmulateScale(2)}
+	if width < 600 {
+		options = append(options, chromedp.EmulateMobile)
+	}
+	perform(b, chromedp.EmulateViewport(width, height, options...))
+	media := emulation.SetEmulatedMediaParams{
+		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
+	}
+	if _, err := chromedp.Call(b.tab, emulation.SetEmulatedMedia, media); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// picture writes a screenshot, reduced to its 256 most frequent colors, which halves the size of the file.
+func (b *browser) picture(file string) {
+	b.Helper()
+	all, err := png.Decode(bytes.NewReader(perform(b, chromedp.CaptureScreenshot())))
+	if err != nil {
+		b.Fatal(err)
+	}
+	times, area := map[color.Color]int{}, all.Bounds()
+	for x := range area.Dx() {
+		for y := range area.Dy() {
+			times[all.At(x, y)]++
+		}
+	}
+	frequent := slices.SortedFunc(maps.Keys(times), func(a, b color.Color) int { return times[b] - times[a] })
+	few := image.NewPaletted(area, frequent[:min(256, len(frequent))])
+	index := map[color.Color]uint8{}
+	for c := range times {
+		index[c] = uint8(few.Palette.Index(c))
+	}
+	for x := range area.Dx() {
+		for y := range area.Dy() {
+			few.SetColorIndex(x, y, index[all.At(x, y)])
+		}
+	}
+	var data bytes.Buffer
+	if err := (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&data, few); err != nil {
+		b.Fatal(err)
+	}
+	if err := os.WriteFile(file, data.Bytes(), 0o600); err != nil {
+		b.Fatal(err)
+	}
+}

@@ -1,0 +1,157 @@
+package explain
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/streaming/pkg/httpstream"
+	"k8s.io/streaming/pkg/httpstream/spdy"
+
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
+	"github.com/steadwatch/steadwatch/test/e2e"
+)
+
+// TestKubectl runs the plugin with the real kubectl and API server, against three leaders: cmd/controller, a shard of
+// it, and another manager.
+func TestKubectl(t *testing.T) {
+	t.Parallel()
+	controlplane.Binary(t, "kubectl") // skips the test early if that is missing
+	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+	plugin := e2e.PluginBinary(t)
+	expect := func(args string, exitCode int, want string) {
+		t.Helper()
+		poll.Eventually(t, "kubectl steadwatch "+args, func() error {
+			command := f.AsAdmin(plugin, strings.Fields(strings.ReplaceAll(args, "NS", f.Namespace))...)
+			out, _ := command.CombinedOutput() // the exit code is checked instead
+			if got := command.ProcessState.ExitCode(); got != exitCode {
+				return fmt.Errorf("got the exit code %d, want %d: %s", got, exitCode, out)
+			}
+			return e2e.Contains(string(out), want)
+		})
+	}
+	expect("--help", 0, "kubectl steadwatch explain webapp/payments -n prod")
+	expect("explain", 2, "the command must be 'explain TYPE[/NAME]'")
+	expect("queue -o yaml", 2, "--output=yaml: want text or json")
+	expect("queue --context elsewhere", 2, "elsewhere")
+	expect("queue", 2, "no leader found")
+	expect("queue", 2, "If the controller runs outside the cluster")
+
+	f.Must(f.ControlPlane.ApplyFile(t.Context(), "../../../manifests/crd"))
+	f.RunBinary(f.ControlPlane.KubeconfigFile())
+	f.RunBinary(f.ControlPlane.KubeconfigFile(), "--shard=blue")
+	f.RunNamespaceManager("tenants")
+	f.CreateApp()
+	f.RollOut()
+	f.ApplyWebApp("sharded", "steadwatch.tejo.dev/shard: blue", "configRef: settings")
+	expect("explain webapp/web -n NS", 2, "Ready: all 2 pods are up to date and available\nerror: ") // the leader has no pod
+
+	pod, _, _ := strings.Cut(f.WaitForNewLeader(""), "_")
+	connections := startKubelet(f, pod)
+	expect("explain webapp/web -n NS --context steadwatch", 0, "converged: ")
+	expect("-n NS explain webapps.platform.tejo.dev web -o json", 0, `"Verdict":"converged"`)
+	expect("explain webapp/sharded -n NS", 1, `ConfigMap "settings"`)
+	expect("explain webapp/sharded -n NS -ojson", 1, `"Verdict":"blocked"`)
+	expect("explain webapps -A", 1, "/web <==\nconverged: ")
+	expect("explain ns/default -n NS", 1, "the tenant has no budget")
+	expect("explain webapp/web", 2, "not found")
+	expect("explain nodes", 2, "no leader reconciles nodes")
+	expect("queue", 0, "/steadwatch-shard-blue <==\nwebapps.platform.tejo.dev")
+	f.ApplyWebApp("stray", "steadwatch.tejo.dev/shard: green", "")
+	expect("explain webapp/stray -n NS", 1, `shard "green", which is not running`)
+
+	// The permissions that docs/guides/install.md lists are enough.
+	f.Must(f.ControlPlane.Apply(t.Context(), fmt.Appendf(nil, pluginRBAC, f.Namespace)))
+	expect("explain webapp/web -n NS --lease NS --as oncall", 0, "converged: ")
+	expect("queue --as oncall", 2, `in the namespace "steadwatch-system"`)
+	expect("explain webapp/web -n NS --as oncall", 2, "you need permission to list leases")
+	expect("explain webapp/sharded -n NS --as oncall", 2, `not Ready: ConfigMap "settings" does not exist`)
+
+	// Helm removes a shard's permissions together with its pod, so its Lease is not released.
+	f.Must(f.ControlPlane.Apply(t.Context(), fmt.Appendf(nil, abandonedLease, f.Namespace)))
+	expect("explain webapp/stray -n NS", 1, `shard "green", which is not running`)
+
+	f.RunNamespaceManager("rival")
+	expect("explain ns/default", 2, "several leaders")
+	expect("explain ns/default --lease NS/rival", 1, "the tenant has no budget")
+
+	open := f.AsAdmin(plugin, "open", "--lease", f.Namespace+"/steadwatch")
+	out, err := open.StdoutPipe()
+	f.Must(err)
+	f.Must(open.Start())
+	var url string
+	_, err = fmt.Fscan(out, &url)
+	f.Check("read the URL", err)
+	f.Check("the page at "+url, e2e.Contains(e2e.HTTPGet(url), "<title>"))
+	f.Must(open.Process.Signal(syscall.SIGTERM))
+	f.Must(open.Wait())
+	poll.Eventually(t, "all port forwarding to end", func() error { return e2e.Equal(connections.Load(), 0) })
+}
+
+const abandonedLease = `
+apiVersion: coordination.k8s.io/v1
+kind: Lease
+metadata:
+  name: steadwatch-shard-green
+  namespace: %s
+  labels: {steadwatch.tejo.dev/manager: steadwatch, steadwatch.tejo.dev/shard: green, platform.tejo.dev/webapps: reconciled}
+spec: {holderIdentity: removed-pod_1, leaseDurationSeconds: 15, renewTime: "2020-01-01T00:00:00.000000Z"}`
+
+const pluginRBAC = `
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: oncall, namespace: %[1]s}
+rules:
+- {apiGroups: [platform.tejo.dev], resources: [webapps], verbs: [get]}
+- {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [list]}
+- {apiGroups: [""], resources: [pods], verbs: [get]}
+- {apiGroups: [""], resources: [pods/portforward], verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: oncall, namespace: %[1]s}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: oncall}
+subjects: [{kind: User, name: oncall}]`
+
+// startKubelet creates a running pod on a node whose kubelet only forwards ports, to this machine. It returns the
+// number of open connections.
+func startKubelet(f *e2e.Fixture, podName string) *atomic.Int32 {
+	f.Helper()
+	var connections atomic.Int32
+	f.CreatePodOnKubelet(podName, func(response http.ResponseWriter, r *http.Request) {
+		connections.Add(1)
+		defer connections.Add(-1)
+		if _, err := httpstream.Handshake(r, response, []string{"portforward.k8s.io"}); err != nil {
+			return
+		}
+		if connection := spdy.NewResponseUpgrader().UpgradeResponse(response, r, forwardStream); connection != nil {
+			<-connection.CloseChan()
+		}
+	})
+	return &connections
+}
+
+// forwardStream connects a data stream to the local port that it asks for.
+func forwardStream(stream httpstream.Stream, replySent <-chan struct{}) error {
+	go func() {
+		<-replySent
+		defer stream.Close()
+		if stream.Headers().Get(corev1.StreamType) != corev1.StreamTypeData {
+			return
+		}
+		if local, err := net.Dial("tcp", "127.0.0.1:"+stream.Headers().Get(corev1.PortHeader)); err == nil {
+			defer local.Close()
+			// An error only means that one side has closed the connection.
+			go func() { _, _ = io.Copy(stream, local) }()
+			_, _ = io.Copy(local, stream)
+		}
+	}()
+	return nil
+}

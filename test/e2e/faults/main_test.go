@@ -1,0 +1,11 @@
+//go:build long
+
+package faults
+
+import (
+	"testing"
+
+	"github.com/steadwatch/steadwatch/test/e2e"
+)
+
+func TestMain(m *testing.M) { e2e.Main(m) }

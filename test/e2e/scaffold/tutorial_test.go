@@ -1,0 +1,187 @@
+package scaffold
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
+	"github.com/steadwatch/steadwatch/test/e2e"
+)
+
+// TestTutorial creates a project, and follows the tutorial and the guides until the project is
+// uninstalled. No step edits the Makefile.
+func TestTutorial(t *testing.T) {
+	controlplane.Binary(t, "kube-controller-manager")
+	dir := e2e.NewProject(t)
+	writeFile(t, dir+"/../go.work", "go 1.26.0\n\nuse ./steadwatch\n")
+	makeTest(t, dir, "TestWebsiteWaitsForItsPods", "TestWebsiteSampleBecomesReady", "TestWebsiteCRDAcceptsOnlyWhatDecodes")
+
+	follow(t, dir, "tutorials/first-operator.md", "## 3. Add a field")
+	follow(t, dir, "guides/grow-a-project.md", "## Add a kind")
+	writeFile(t, dir+"/cmd/controller/extended_test.go", e2e.ReadFile(t, "testdata/extended_test.go"))
+	makeTest(t, dir, "TestExtendedWebsite", "TestPreviewSampleBecomesReady", "TestZoneSampleBecomesReady")
+
+	t.Run("a failed step changes no file", func(t *testing.T) { testFailedGeneration(t, dir) })
+	t.Run("install and uninstall", func(t *testing.T) { testInstallation(t, dir) })
+}
+
+// follow applies the diffs and runs the commands of a page, from the given heading to its end.
+func follow(t *testing.T, dir, page, heading string) {
+	t.Helper()
+	_, rest, _ := strings.Cut(e2e.ReadFile(t, "../../../docs/"+page), heading)
+	for _, block := range regexp.MustCompile("(?s)```(diff|sh)\n(.*?)```").FindAllStringSubmatch(rest, -1) {
+		if language, code := block[1], block[2]; language == "diff" {
+			applyDiff(t, dir, code)
+		} else {
+			e2e.Output(t, e2e.Shell(t, dir, "export GOWORK=off\n"+code))
+		}
+	}
+}
+
+func testFailedGeneration(t *testing.T, dir string) {
+	const checksums = "find go.* pkg manifests -type f | sort | xargs cksum"
+	mistake := dir + "/pkg/apis/dns/v1alpha1/mistake.go"
+	defer os.Remove(mistake)
+	for wantCause, declaration := range map[string]string{
+		"undefined: missing": "type A missing",
+		"mistake.go:3":       "// +kubebuilder:validation:MinLength=x\ntype A string", // fails after the code is generated
+	} {
+		writeFile(t, mistake, "package v1alpha1\n\n"+declaration+"\n")
+		before := string(e2e.Output(t, e2e.Shell(t, dir, checksums)))
+
+		wantFailure(t, dir, "make generate", wantCause)
+
+		if diff := cmp.Diff(before, string(e2e.Output(t, e2e.Shell(t, dir, checksums)))); diff != "" {
+			t.Errorf("files (-before +after):\n%s", diff)
+		}
+	}
+}
+
+// testInstallation installs the overlay for one namespace. The cluster's pods are simulated, so the
+// test runs the program itself, with the Deployment's arguments and ServiceAccount.
+// TestNewProjectDeploys covers the image.
+func testInstallation(t *testing.T, dir string) {
+	control := controlplane.ForTest(t, controlplane.Config{Full: true})
+	asAdmin := fmt.Sprintf("export GOWORK=off KUBECONFIG=%q PATH=%q:$PATH OVERLAY=manifests/namespaced\n",
+		control.KubeconfigFile(), filepath.Dir(controlplane.Binary(t, "kubectl")))
+	run := func(script string) string { return string(e2e.Output(t, e2e.Shell(t, dir, asAdmin+script))) }
+
+	run(`git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm first
+		go build -buildvcs=true -o bin/ ./cmd/controller
+		kubectl apply --server-side -k $OVERLAY
+		kubectl rollout status -n shop-system deployment/shop --timeout=3m
+		kubectl config view --flatten >bin/kubeconfig
+		kubectl config --kubeconfig=bin/kubeconfig set-credentials shop --token=$(kubectl create token -n shop-system shop)
+		kubectl config --kubeconfig=bin/kubeconfig set-context --current --user=shop`)
+	wantFailure(t, dir, asAdmin+"kubectl --kubeconfig=bin/kubeconfig get deployments -n kube-system", "Forbidden")
+	commit := strings.TrimSpace(run("git rev-parse --short=12 HEAD"))
+	if err := e2e.Contains(run("bin/controller --version"), "shop v0.0.0-", commit); err != nil {
+		t.Errorf("the version: %v", err)
+	}
+	wantFailure(t, dir, "GOMEMLIMIT= MEMORY_LIMIT=1Gi bin/controller", "MEMORY_LIMIT=1Gi: want a number of bytes")
+	if err := e2e.Contains(run("kubectl get -n shop-system pods -o yaml"), "topologySpreadConstraints", "MEMORY_LIMIT"); err != nil {
+		t.Errorf("the pods: %v", err)
+	}
+	run("kubectl wait -n shop-system poddisruptionbudget/shop --for=jsonpath={.status.disruptionsAllowed}=1 --timeout=3m")
+	checkRolesForUsers(t, dir, asAdmin)
+
+	args := run(`kubectl get -n shop-system deployment/shop -o 'jsonpath={.spec.template.spec.containers[0].args[*]}'`) +
+		" --logging-format=json --kubeconfig=bin/kubeconfig --leader-election-namespace=shop-system" +
+		" --metrics-bind-address=0 --health-probe-bind-address=0 --debug-bind-address=0"
+	operator := exec.CommandContext(t.Context(), dir+"/bin/controller", strings.Fields(args)...)
+	log, err := os.Create(dir + "/bin/log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	operator.Dir, operator.Stderr = dir, io.MultiWriter(log, t.Output())
+	if err := operator.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = operator.Wait() }) // the end of the test kills it
+	poll.Eventually(t, "the CRDs to be served", func() error {
+		return e2e.Shell(t, dir, asAdmin+"kubectl get --ignore-not-found -f manifests/samples").Run()
+	})
+	run("kubectl apply -f manifests/samples; kubectl wait --for=condition=Ready --timeout=3m -f manifests/samples")
+	if err := e2e.Contains(e2e.ReadFile(t, log.Name()), `"msg":"Starting","version":"v0.0.0-`); err != nil {
+		t.Errorf("the log: %v", err)
+	}
+
+	wantFailure(t, dir, asAdmin+"make undeploy", "Nothing was deleted")
+	run("kubectl get -k $OVERLAY; kubectl get -f manifests/samples")
+	run(e2e.CodeBlock(t, "docs/guides/deploy-an-operator.md", "Uninstall", "sh"))
+	if left := run("kubectl get -k $OVERLAY --ignore-not-found -o name"); left != "namespace/shop-system\n" {
+		t.Errorf("got these objects after uninstalling, want only the namespace:\n%s", left)
+	}
+}
+
+// checkRolesForUsers checks what Kubernetes' own roles allow for each kind, after they were aggregated.
+func checkRolesForUsers(t *testing.T, dir, asAdmin string) {
+	e2e.Output(t, e2e.Shell(t, dir, asAdmin+`for role in view admin; do kubectl create rolebinding $role --clusterrole=$role --user=$role; done`))
+	poll.Eventually(t, "the permissions of users", func() error {
+		got, _ := e2e.Shell(t, dir, asAdmin+`for kind in websites previews zones; do
+			for question in "list $kind --as=view" "create $kind --as=view" "list $kind --as=admin" "create $kind --as=admin"; do
+				kubectl auth can-i $question || true
+			done
+		done`).Output()
+		return e2e.Equal(string(got), strings.Repeat("yes\nno\nyes\nyes\n", 3))
+	})
+}
+
+// wantFailure checks that a script fails, and that its output contains each of the given texts.
+func wantFailure(t *testing.T, dir, script string, want ...string) {
+	t.Helper()
+	output, err := e2e.Shell(t, dir, script).CombinedOutput()
+	if err == nil {
+		t.Errorf("%s: got no error, want a failure", script)
+	}
+	if err := e2e.Contains(string(output), want...); err != nil {
+		t.Error(err)
+	}
+}
+
+// makeTest runs the project's "make test", and checks that the named tests were not skipped.
+func makeTest(t *testing.T, dir string, tests ...string) {
+	t.Helper()
+	output := string(e2e.Output(t, e2e.Shell(t, dir, `make test ARGS="-v -vet=off"`)))
+	for _, test := range tests {
+		if err := e2e.Contains(output, "--- PASS: "+test); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// applyDiff applies a diff of the tutorial, in which each hunk starts with the line "@@ FILE @@".
+func applyDiff(t *testing.T, dir, diff string) {
+	t.Helper()
+	for _, hunk := range regexp.MustCompile(`@@ (\S+) @@\n((?:[-+ ].*\n)+)`).FindAllStringSubmatch(diff, -1) {
+		before := regexp.MustCompile(`(?m)^\+.*\n|^[- ]`).ReplaceAllString(hunk[2], "")
+		after := regexp.MustCompile(`(?m)^-.*\n|^[+ ]`).ReplaceAllString(hunk[2], "")
+		replaceInFile(t, filepath.Join(dir, hunk[1]), before, after)
+	}
+}
+
+func replaceInFile(t *testing.T, file, before, after string) {
+	t.Helper()
+	content := e2e.ReadFile(t, file)
+	if count := strings.Count(content, before); count != 1 {
+		t.Fatalf("%s: got %d occurrences of this text, want 1:\n%s", file, count, before)
+	}
+	writeFile(t, file, strings.Replace(content, before, after, 1))
+}
+
+func writeFile(t *testing.T, file, content string) {
+	t.Helper()
+	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,212 @@
+//go:build long && linux
+
+package webapp
+
+import (
+	"flag"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/test/e2e"
+)
+
+var largeWebApps = flag.Int("large-webapps", 20, "how many WebApps TestLargestWebAppsFitTheMemoryLimit stores")
+
+// repeat returns a JSON list of count copies of item. In each copy, # is replaced with the index in
+// base 36.
+func repeat(count int, item string) string {
+	items := make([]string, count)
+	for n := range items {
+		items[n] = strings.ReplaceAll(item, "#", strconv.FormatInt(int64(n), 36))
+	}
+	return strings.Join(items, ",")
+}
+
+// container returns the spec of a WebApp whose only container has the given fields.
+func container(fields string) string {
+	return `"template": {"spec": {"containers": [{"name": "a", ` + fields + `}]}}`
+}
+
+// emptySources returns the spec of a WebApp with the given number of volumes. An empty source of a
+// projected volume needs more memory for each byte of JSON than anything else that we have found.
+func emptySources(volumes int) string {
+	volume := `{"name":"#","projected":{"sources":[` + repeat(256, `{}`) + `]}}`
+	return `"template": {"spec": {"containers": [{"name": "a"}], "schedulingGates": [{"name": "example.com/never"}],
+		"volumes": [` + repeat(volumes, volume) + `]}}`
+}
+
+// Each WebApp is almost as large as either the API server or the controller allows. SECURITY.md
+// gives the results.
+func TestLargestWebAppsFitTheMemoryLimit(t *testing.T) {
+	const small = `"replicas": 1`
+	labels := func(count int) string { return `"labels": {` + repeat(count, `"#":""`) + `},` }
+	for name, test := range map[string]struct{ metadata, spec, want string }{
+		"too many arguments":          {"", container(`"args": [` + repeat(490_000, `""`) + `]`), "TooLarge"},
+		"too many sources":            {"", emptySources(1000), "TooLarge"},
+		"too many labels":             {labels(140_000), small, "TooLarge"},
+		"too many finalizers":         {`"finalizers": [` + repeat(240_000, `"a/b"`) + `],`, small, "TooLarge"},
+		"accepted arguments":          {"", container(`"args": [` + repeat(21_750, `""`) + `]`), "RollingOut"},
+		"accepted variables":          {"", container(`"env": [` + repeat(4_400, `{"name":"#"}`) + `]`), "RollingOut"},
+		"accepted sources and labels": {labels(990), emptySources(80), "RollingOut"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+			f.Must(f.ControlPlane.ApplyFile(t.Context(), "../../../manifests/crd"))
+			for n := range *largeWebApps { // directly in etcd, because the API server takes long to validate each
+				key := fmt.Sprintf("/registry/platform.tejo.dev/webapps/%s/web-%d", f.Namespace, n)
+				_, err := f.ControlPlane.EtcdPut(t.Context(), key, fmt.Appendf(nil,
+					`{"apiVersion": "platform.tejo.dev/v1alpha1", "kind": "WebApp",
+					"metadata": {%s "namespace": %q, "name": "web-%d", "uid": "%[3]d", "generation": 1},
+					"spec": {"image": "a", %s}}`, test.metadata, f.Namespace, n, test.spec))
+				f.Must(err)
+			}
+			f.CreateApp()
+
+			checkPeakRSS(f, 256, func(p *e2e.Process, image string) {
+				for n := range *largeWebApps {
+					awaitCondition(f, fmt.Sprint("web-", n), "False "+test.want)
+				}
+				f.PatchApp(`{"image": "` + image + `"}`)
+				f.WaitForDeployment("the new image", e2e.HasImage(image))
+				f.RollOut()
+				f.WaitForCondition("Ready", "True Available")
+				f.WaitForResponse("http://"+p.DebugAddress+"/debug/explain?kind=webapp&key="+f.Namespace+"/web-0", "not Ready for")
+				f.WaitForResponse("http://"+p.MetricsAddress+"/metrics", `workqueue_depth{name="webapp"} 0`)
+			})
+		})
+	}
+}
+
+// The tenant sends one request. The pods are never scheduled, so they need no node.
+func TestLargestPodsFitTheMemoryLimit(t *testing.T) {
+	const replicas = 250
+	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	f.Must(f.ControlPlane.ApplyFile(t.Context(), "../../../manifests/crd"))
+	f.ApplyWebApp("large", "", fmt.Sprintf(`replicas: %d, template: {spec: {schedulingGates: [{name: example.com/never}],
+  containers: [{name: a, args: [%s]}]}}`, replicas, repeat(21_750, `""`)))
+	f.CreateApp()
+
+	checkPeakRSS(f, 200, func(p *e2e.Process, image string) {
+		e2e.Await(t, "the pods", func() error {
+			app, err := f.WebApps.Get(t.Context(), "large", metav1.GetOptions{})
+			f.Must(err)
+			return e2e.Equal(app.Status.Replicas, replicas)
+		})
+		// A new generation of the Deployment makes the controller list the pods again.
+		edit := fmt.Appendf(nil, `{"spec": {"progressDeadlineSeconds": %d}}`, 600+p.Pid)
+		_, err := f.WebApps.Patch(t.Context(), "large", types.MergePatchType, edit, metav1.PatchOptions{})
+		f.Must(err)
+		awaitCondition(f, "large", "False PodNotReady")
+		f.WaitForResponse("http://"+p.DebugAddress+"/debug/explain?kind=webapp&key="+f.Namespace+"/large", "is not ready")
+		f.PatchApp(`{"image": "` + image + `"}`)
+		awaitCondition(f, "web", "True Available")
+	})
+}
+
+// A tenant can create a Deployment that looks like the child of a small WebApp. Its selector and its
+// port make every apply fail. The test raises --workers-per-namespace, because a tenant with two
+// namespaces can occupy all five workers.
+func TestForgedDeploymentsFitTheMemoryLimit(t *testing.T) {
+	for name, inflate := range map[string]func(*appsv1.Deployment){
+		"volume sources": func(d *appsv1.Deployment) {
+			sources := slices.Repeat([]corev1.VolumeProjection{{DownwardAPI: &corev1.DownwardAPIProjection{}}}, 380_000)
+			volume := corev1.Volume{Name: "v"}
+			volume.Projected = &corev1.ProjectedVolumeSource{Sources: sources}
+			d.Spec.Template.Spec.Volumes = []corev1.Volume{volume}
+		},
+		"managed fields": func(d *appsv1.Deployment) {
+			nested := `"f:#":` + strings.Repeat(`{"f:":`, 100) + `{}` + strings.Repeat(`}`, 100)
+			d.ManagedFields[0].Manager, d.ManagedFields[0].Operation = "steadwatch-webapp", metav1.ManagedFieldsOperationApply
+			d.ManagedFields[0].FieldsV1 = metav1.NewFieldsV1(`{` + repeat(2000, nested) + `}`)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{CRDs: []string{"../../../manifests/crd"}}))
+			names := []string{"a", "b", "c", "d", "e"}
+			for _, name := range names {
+				f.ApplyWebApp(name, "", "")
+				app, err := f.WebApps.Get(t.Context(), name, metav1.GetOptions{})
+				f.Must(err)
+				d := e2e.NewDeployment(name)
+				d.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(app, v1alpha1.SchemeGroupVersion.WithKind("WebApp"))}
+				d.Spec.Template.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 1}}
+				d, err = f.Deployments().Create(t.Context(), d, metav1.CreateOptions{})
+				f.Must(err)
+				inflate(d)
+				_, err = f.Deployments().Update(t.Context(), d, metav1.UpdateOptions{})
+				f.Must(err)
+			}
+
+			checkPeakRSS(f, 480, func(p *e2e.Process, _ string) {
+				for _, name := range names {
+					awaitCondition(f, name, "False Invalid")
+					f.WaitForResponse("http://"+p.DebugAddress+"/debug/explain?kind=webapp&key="+f.Namespace+"/"+name, "failing for")
+				}
+			}, "--workers-per-namespace=5")
+		})
+	}
+}
+
+// awaitCondition is like WaitForConditionOf for the Ready condition, but waits for minutes.
+func awaitCondition(f *e2e.Fixture, name, want string) {
+	e2e.Await(f, "the status of "+name, func() error {
+		app, err := f.WebApps.Get(f.Context(), name, metav1.GetOptions{})
+		f.Must(err)
+		_, err = e2e.MatchCondition(app.Status.Conditions, "Ready", want, app.Status.ObservedGeneration, app.Generation)
+		return err
+	})
+}
+
+// checkPeakRSS runs the controller until exercise has returned, and checks its peak RSS.
+// It repeats that after a restart. Each call of exercise gets a new image to roll out.
+func checkPeakRSS(f *e2e.Fixture, limitMiB int, exercise func(p *e2e.Process, image string), flags ...string) {
+	f.Env = []string{fmt.Sprint("MEMORY_LIMIT=", 512<<20)} // as in the Deployment
+	for _, process := range []string{"first", "restarted"} {
+		p := f.RunBinary(f.ControlPlane.KubeconfigFile(), append(flags, "--leader-elect=false", "--watch-canary-interval=0")...)
+		exercise(p, "web:"+process)
+
+		peak := regexp.MustCompile(`VmHWM:\s*(\d+) kB`).FindStringSubmatch(e2e.ReadFile(f.T, fmt.Sprintf("/proc/%d/status", p.Pid)))
+		kib, err := strconv.Atoi(peak[1])
+		f.Must(err)
+		f.Logf("the %s process: peak RSS %d MiB", process, kib/1024)
+		if kib/1024 > limitMiB {
+			f.Errorf("the %s process: got a peak RSS of %d MiB, want at most %d", process, kib/1024, limitMiB)
+		}
+		p.KillAndWait()
+	}
+}
+
+// SECURITY.md recommends this quota.
+func TestQuotaLimitsTheNumberOfWebApps(t *testing.T) {
+	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	f.Must(f.ControlPlane.ApplyFile(t.Context(), "../../../manifests/crd"))
+	quota := strings.Replace(e2e.CodeBlock(t, "SECURITY.md", "Memory", "yaml"), "team-a", f.Namespace, 1)
+	// A quota counts WebApps only if it is created after kube-controller-manager has discovered the CRD.
+	e2e.Await(t, "the quota to count WebApps", func() error {
+		quotas := f.Kube.CoreV1().ResourceQuotas(f.Namespace)
+		f.Must(f.ControlPlane.Apply(t.Context(), []byte(quota)))
+		q, err := quotas.Get(t.Context(), "steadwatch", metav1.GetOptions{})
+		f.Must(err)
+		if len(q.Status.Used) < len(q.Status.Hard) {
+			f.Must(quotas.Delete(t.Context(), q.Name, metav1.DeleteOptions{}))
+		}
+		return e2e.Equal(len(q.Status.Used), len(q.Spec.Hard))
+	})
+
+	e2e.Await(t, "the quota to be exceeded", func() error {
+		app := &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{GenerateName: "web-"}, Spec: v1alpha1.WebAppSpec{Image: "a"}}
+		_, err := f.WebApps.Create(t.Context(), app, metav1.CreateOptions{})
+		return e2e.Contains(fmt.Sprint(err), "exceeded quota", "used: count/webapps.platform.tejo.dev=20,")
+	})
+}

@@ -1,0 +1,131 @@
+package webapp
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
+	"github.com/steadwatch/steadwatch/test/e2e"
+)
+
+// TestRollouts runs on a control plane where Deployments get pods.
+func TestRollouts(t *testing.T) {
+	t.Parallel()
+	control := controlplane.ForTest(t, controlplane.Config{Full: true})
+	if err := control.ApplyFile(t.Context(), "../../../manifests/crd"); err != nil {
+		t.Fatal(err)
+	}
+	for name, test := range map[string]func(*e2e.Fixture){
+		"the default preStop hook is restricted":                        checkDefaultPreStopHook,
+		"a WebApp is deleted like a Deployment, without the controller": checkDeletionWithoutDrain,
+		"a full quota fails a rollout only at its deadline":             checkRolloutUnderFullQuota,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := e2e.NewFixture(t, control)
+			f.StartControllers()
+			test(f)
+		})
+	}
+}
+
+func checkDefaultPreStopHook(f *e2e.Fixture) {
+	f.Must(f.ControlPlane.Apply(f.Context(), fmt.Appendf(nil,
+		"{apiVersion: v1, kind: Namespace, metadata: {name: %s, labels: {pod-security.kubernetes.io/enforce: restricted}}}", f.Namespace)))
+	f.CreateApp()
+	f.WaitForCondition("Stalled", "True FailedCreate") // so the level is enforced
+
+	f.PatchApp(`{"template": {"spec": {"containers": [{"name": "app", "securityContext": {"runAsNonRoot": true,
+		"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"}}}]}}}`)
+
+	f.WaitForCondition("Ready", "True Available")
+	pods, err := f.Kube.CoreV1().Pods(f.Namespace).List(f.Context(), metav1.ListOptions{})
+	f.Must(err)
+	pod := pods.Items[0].Spec
+	f.Check("the lifecycle of a pod", e2e.Equal(e2e.ToJSON(pod.Containers[0].Lifecycle), `{"preStop":{"sleep":{"seconds":5}}}`))
+}
+
+// The kubelet runs the preStop hook of a pod that is deleted with a grace period. kwok removes such a pod at once, so the
+// test watches for the first version of each pod that has a deletionTimestamp.
+func checkDeletionWithoutDrain(f *e2e.Fixture) {
+	f.ApplyWebApp("web", "", "replicas: 2, template: {spec: {terminationGracePeriodSeconds: 45, containers: [{name: app}]}}")
+	f.WaitForCondition("Ready", "True Available")
+	f.StopControllers()
+	pods, err := f.Kube.CoreV1().Pods(f.Namespace).Watch(f.Context(), metav1.ListOptions{TimeoutSeconds: new(int64(180))})
+	f.Must(err)
+	defer pods.Stop()
+
+	f.Must(f.WebApps.Delete(f.Context(), "web", metav1.DeleteOptions{}))
+
+	f.Check("the WebApp", e2e.NotFound(f.WebApps.Get(f.Context(), "web", metav1.GetOptions{})))
+	for terminating := sets.New[string](); terminating.Len() < 2; {
+		pod, ok := (<-pods.ResultChan()).Object.(*corev1.Pod)
+		if !ok {
+			f.Fatalf("got the terminating pods %v, want 2", terminating)
+		}
+		if pod.DeletionTimestamp != nil && !terminating.Has(pod.Name) {
+			terminating.Insert(pod.Name)
+			f.Check("the grace period", e2e.Equal(*pod.DeletionGracePeriodSeconds, 45))
+			f.Check("the lifecycle", e2e.Equal(e2e.ToJSON(pod.Spec.Containers[0].Lifecycle), `{"preStop":{"sleep":{"seconds":5}}}`))
+		}
+	}
+	poll.Eventually(f, "the Service to be gone", func() error { return e2e.NotFound(f.Services().Get(f.Context(), "web", metav1.GetOptions{})) })
+}
+
+func checkRolloutUnderFullQuota(f *e2e.Fixture) {
+	f.CreateApp()
+	f.WaitForCondition("Ready", "True Available")
+	f.LimitPodsTo(2)
+
+	f.PatchApp(`{"image": "web:2"}`)
+
+	poll.Eventually(f, "the quota to be the cause", func() error {
+		return e2e.Contains(f.WaitForCondition("Ready", "False FailedCreate"), "exceeded quota: small")
+	})
+	expectKstatus(f, kstatus.InProgressStatus)
+
+	f.PatchApp(`{"progressDeadlineSeconds": 1}`)
+	f.Check("the message", e2e.Contains(f.WaitForCondition("Ready", "False ProgressDeadlineExceeded"), "exceeded quota: small"))
+	expectKstatus(f, kstatus.FailedStatus)
+}
+
+// The test does not measure time. Right after an event, a key that waits for the period is still visible in the queue.
+func TestReadyDoesNotWaitForTheBatchOfProgress(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	f.StartControllers()
+	f.CreateApp()
+	f.WaitForCondition("Ready", "False RollingOut")
+	isBatching := func() bool {
+		entries := f.Controllers.Apps.Queue.Entries()
+		return len(entries) > 0 && strings.HasPrefix(entries[0].Describe(), "batching")
+	}
+	replicas := 0
+	poll.Eventually(t, "a batch", func() error {
+		replicas++
+		f.PatchDeployment(types.MergePatchType, fmt.Sprintf(`{"status": {"observedGeneration": 1, "replicas": %d}}`, replicas), "status")
+		return e2e.Equal(isBatching(), true)
+	})
+	poll.Eventually(t, "the last progress", func() error { return e2e.Equal(int(f.GetApp().Status.Replicas), replicas) })
+	waitWithoutBatch := func(wantReady bool) {
+		poll.Eventually(t, "the Ready condition", func() error {
+			f.Must(e2e.Equal(isBatching(), false))
+			return e2e.Equal(meta.IsStatusConditionTrue(f.GetApp().Status.Conditions, "Ready"), wantReady)
+		})
+	}
+	f.Settle()
+
+	f.RollOut()
+	waitWithoutBatch(true)
+	f.PatchDeployment(types.MergePatchType, `{"status": {"availableReplicas": 0}}`, "status")
+	waitWithoutBatch(false)
+}
