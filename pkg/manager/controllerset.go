@@ -50,9 +50,14 @@ func (s *controllerSet) add(ctx context.Context, name string, o controller.Optio
 	if err != nil {
 		return err
 	}
+	removeFromExplain, err := s.addToExplain(c, primary)
+	if err != nil {
+		s.registry.remove(c.registration)
+		done()
+		return err
+	}
 	isAdded = true
 
-	removeFromExplain := s.addToExplain(c, primary)
 	go func() {
 		s.runner().run(c)
 		c.release()
@@ -85,7 +90,7 @@ func (s *controllerSet) register(c *managedController) (done func(), err error) 
 // addToExplain makes a controller visible on the debug endpoints until remove is called. It also
 // labels the leader election Lease with the controller's resource, so that kubectl steadwatch can
 // find the process that reconciles an object.
-func (s *controllerSet) addToExplain(c *managedController, primary Primary) (remove func()) {
+func (s *controllerSet) addToExplain(c *managedController, primary Primary) (remove func(), err error) {
 	explained := explain.Controller{
 		Queue:          c.queue,
 		Informers:      c.required,
@@ -96,13 +101,15 @@ func (s *controllerSet) addToExplain(c *managedController, primary Primary) (rem
 	if primary != nil {
 		explained.Resource, explained.Cluster = primary.Resource(), primary.Scope().Factory()
 	}
+	if remove, err = s.debug.Add(explained); err != nil {
+		return nil, err
+	}
 	// Only label the Lease for resources of the Manager's own cluster, because kubectl steadwatch
 	// looks for the Lease in the cluster that contains the object.
 	if explained.Cluster == s.factory {
 		setResourceLabel(s.election, explained.Resource)
 	}
-	remove, _ = s.debug.Add(explained) // Controller.Validate has made the same check
-	return remove
+	return remove, nil
 }
 
 // initialControllersCanStart reports whether all controllers that were added before Run can start

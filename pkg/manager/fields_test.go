@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/manager/explain"
 )
@@ -47,4 +49,24 @@ func TestPrimaryInformerMustCacheWhatTheManagerAndExplainRead(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Outside the namespace of the primary informer, explain reads the other informer of the same resource.
+func TestAddFailsCleanlyIfExplainRefusesAnInformer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, newAPIServer())
+		pods := corev1.SchemeGroupVersion.WithResource("pods")
+
+		err := r.Add(t.Context(), "webapp", controller.Options{}, func(scope *shared.Scope, _ *controller.Queue) (Controller, error) {
+			primary := shared.Namespaced[*corev1.Pod](scope, pods, shared.Options{Namespace: "a"})
+			shared.ClusterWide[*corev1.Pod](scope, pods, shared.Options{Fields: []string{"spec.nodeName"}})
+			return Controller{Primary: primary, Reconcile: succeed}, nil
+		})
+
+		if want := "does not cache status.conditions"; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got the error %v, want %s", err, want)
+		}
+		r.addController("webapp", controller.Options{}, nil) // the name is free again
+		r.start()
+	})
 }

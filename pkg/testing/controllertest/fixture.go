@@ -41,8 +41,8 @@ func NewFixture(t testing.TB, setup manager.SetupFunc) *Fixture {
 }
 
 // AddToCache stores a copy of the object in each informer of the resource, and replaces an earlier
-// version of the object. It applies no selectors or transforms, and calls no event handlers. It
-// fails the test if the controller has no informer for the resource.
+// version of the object. It applies no selectors, Fields or transforms, and calls no event
+// handlers. It fails the test if the controller has no informer for the resource.
 func (f *Fixture) AddToCache(resource schema.GroupVersionResource, object informer.Object) {
 	f.t.Helper()
 	found := false
