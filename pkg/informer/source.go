@@ -23,13 +23,13 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/logfilter"
 )
 
-// listWatch is the ListerWatcher that the Reflector reads from. It decodes and transforms each
-// object, and returns an *UndecodableError in place of an object that cannot be decoded, unless
-// skipUndecodable is set.
+// source lists and watches one resource for a Reflector. It decodes and transforms each object, and
+// delivers an *UndecodableError in place of an object that cannot be decoded. An [Informer] stores
+// these errors, and a [ListerWatcher] skips them.
 //
 // When a watch ends normally, the Reflector opens the next watch at the last resourceVersion. When
 // a watch fails, the Reflector relists.
-type listWatch struct {
+type source struct {
 	resource     schema.GroupVersionResource
 	client       apiserver.Client
 	decoder      *decoder
@@ -37,24 +37,24 @@ type listWatch struct {
 	delivered    deliveredItems
 	transforming callTimer
 	idleTimeout  time.Duration
-	// onListError, if set, is called for each failed list request. listWatch retries these requests
+	// onListError, if set, is called for each failed list request. source retries these requests
 	// itself, so the Reflector never sees the errors.
 	onListError func(context.Context, error)
 	// afterOutage is called when the API server accepts a watch after an outage. It must make sure
 	// that a restore of etcd is found, and must not block.
 	afterOutage func()
-	// skipUndecodable is set if the store belongs to the caller, and can therefore hold only
-	// objects of the caller's type. See skip.go.
-	skipUndecodable bool
 }
 
 // ListWithContext returns all current objects. It retries failed requests, and returns an error
 // only if ctx is canceled.
-func (l *listWatch) ListWithContext(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
+func (s *source) ListWithContext(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
 	for {
-		list, err := l.list(l.tracker.StartList(ctx), l.onListError)
-		if err == nil || ctx.Err() != nil {
-			return list, err
+		list, err := s.list(s.tracker.StartList(ctx), s.delivered.reuse, s.onListError)
+		if err == nil {
+			return list, nil
+		}
+		if ctx.Err() != nil {
+			return nil, err
 		}
 		// The tracker canceled this list, because Informer.Confirm needs a list that starts after
 		// the call to Confirm. Start a new list.
@@ -62,76 +62,80 @@ func (l *listWatch) ListWithContext(ctx context.Context, _ metav1.ListOptions) (
 }
 
 // list lists all objects and records them as delivered to the Reflector. It retries until it
-// succeeds or ctx is canceled. It calls onListError, which can be nil, for each failed request.
-func (l *listWatch) list(ctx context.Context, onListError func(context.Context, error)) (runtime.Object, error) {
+// succeeds or ctx is canceled. It replaces each decoded object with the result of reuse. It calls
+// onListError, which can be nil, for each failed request.
+func (s *source) list(ctx context.Context, reuse func(Object) Object,
+	onListError func(context.Context, error)) (*internalversion.List, error) {
 	decode := func(raw wire.Raw) runtime.Object {
-		o, ok := l.decoder.decodeItem(raw)
+		o, ok := s.decoder.decodeItem(raw)
 		if !ok {
 			return nil
 		}
-		o = l.transform(o, raw)
-		if l.skipUndecodable {
-			return o // the caller's informer might modify a reused object while a lister reads it
-		}
-		return l.delivered.reuse(o)
+		return reuse(s.transform(o, raw))
 	}
 	onError := func(err error) {
-		l.tracker.RecordError(ctx, err)
+		s.tracker.RecordError(ctx, err)
 		if onListError != nil && ctx.Err() == nil {
 			onListError(ctx, err)
 		}
 	}
-	list, err := l.client.List(ctx, 0, decode, onError)
+	list, err := s.client.List(ctx, 0, decode, onError)
 	if err != nil {
 		return nil, err
 	}
-	l.logUndecodable(ctx, l.delivered.replace(list.Items))
-	l.tracker.RecordList(list.ResourceVersion)
-	if l.skipUndecodable {
-		list.Items = skipItems(list.Items)
-	}
+	s.logUndecodable(ctx, s.delivered.replace(list.Items))
+	s.tracker.RecordList(list.ResourceVersion)
 	return list, nil
 }
 
-func (l *listWatch) transform(o Object, raw wire.Raw) Object {
-	l.transforming.start()
-	defer l.transforming.stop()
-	return l.decoder.transform(o, raw)
+func (s *source) transform(o Object, raw wire.Raw) Object {
+	s.transforming.start()
+	defer s.transforming.stop()
+	return s.decoder.transform(o, raw)
 }
 
 // logger returns the logger of ctx, with the keys that identify the watched objects.
-func (l *listWatch) logger(ctx context.Context, cluster string) klog.Logger {
-	logger := klog.LoggerWithValues(klog.FromContext(ctx), "resource", l.resource.GroupResource().String(), "namespace", l.client.Namespace)
+func (s *source) logger(ctx context.Context, cluster string) klog.Logger {
+	logger := klog.LoggerWithValues(klog.FromContext(ctx), "resource", s.resource.GroupResource().String(), "namespace", s.client.Namespace)
 	if cluster != "" {
 		logger = klog.LoggerWithValues(logger, "cluster", cluster)
 	}
 	return logger
 }
 
-func (l *listWatch) logUndecodable(ctx context.Context, objects []*UndecodableError) {
+func (s *source) logUndecodable(ctx context.Context, objects []*UndecodableError) {
 	for _, u := range objects {
-		fix := u.Fix(l.resource.GroupResource().String())
+		fix := u.Fix(s.resource.GroupResource().String())
 		klog.FromContext(ctx).Error(u, "Object is undecodable", "object", cache.MetaObjectToName(u), "fix", fix)
 	}
 }
 
-// WatchWithContext opens a watch for the changes after o.ResourceVersion, with the timeouts that
-// package watchpolicy chooses. If a timeout expires, the Reflector sees a normal end of the watch,
-// and opens the next watch.
-func (l *listWatch) WatchWithContext(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-	ctx, err := l.tracker.StartWatch(ctx)
+// WatchWithContext opens a watch that delivers every event as it is.
+func (s *source) WatchWithContext(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+	return s.watch(ctx, o, func(eventType watch.EventType, object, _ Object) (watch.EventType, Object) { return eventType, object })
+}
+
+// eventFilter returns the event to deliver in place of an event for o. previous is the item that
+// was recorded under the same key before the event, or nil.
+type eventFilter func(eventType watch.EventType, o, previous Object) (watch.EventType, Object)
+
+// watch opens a watch for the changes after o.ResourceVersion, with the timeouts that package
+// watchpolicy chooses. If a timeout expires, the Reflector sees a normal end of the watch, and
+// opens the next watch.
+func (s *source) watch(ctx context.Context, o metav1.ListOptions, filter eventFilter) (watch.Interface, error) {
+	ctx, err := s.tracker.StartWatch(ctx)
 	if err != nil {
 		return nil, err
 	}
-	previous := l.tracker.Snapshot()
-	w, err := l.client.Watch(ctx, o, previous.Watches.Next(l.idleTimeout), func(err error) { l.tracker.RecordError(ctx, err) })
+	previous := s.tracker.Snapshot()
+	w, err := s.client.Watch(ctx, o, previous.Watches.Next(s.idleTimeout), func(err error) { s.tracker.RecordError(ctx, err) })
 	if err != nil {
-		return l.handleWatchError(ctx, err)
+		return s.handleWatchError(ctx, err)
 	}
-	if followsOutage := l.tracker.RecordOpenWatch(ctx); followsOutage {
-		l.afterOutage()
+	if followsOutage := s.tracker.RecordOpenWatch(ctx); followsOutage {
+		s.afterOutage()
 	}
-	events := &eventDecoder{ctx: ctx, source: l, watch: w, previousTimedOutAt: previous.TimedOutAt}
+	events := &eventDecoder{ctx: ctx, source: s, watch: w, filter: filter, previousTimedOutAt: previous.TimedOutAt}
 	reporter := apierrors.NewClientErrorReporter(http.StatusInternalServerError, http.MethodGet, "ClientWatchDecoding")
 	return watch.NewStreamWatcherWithLogger(klog.FromContext(ctx), events, reporter), nil
 }
@@ -139,7 +143,7 @@ func (l *listWatch) WatchWithContext(ctx context.Context, o metav1.ListOptions) 
 // handleWatchError handles a watch request that failed with err, and returns the result for the
 // Reflector. An empty watch makes the Reflector open another watch. An error, such as
 // staleness.ErrNeedsRelist, makes the Reflector relist.
-func (l *listWatch) handleWatchError(ctx context.Context, err error) (watch.Interface, error) {
+func (s *source) handleWatchError(ctx context.Context, err error) (watch.Interface, error) {
 	switch {
 	case ctx.Err() != nil:
 		// The tracker canceled the request because a relist is needed.
@@ -147,15 +151,15 @@ func (l *listWatch) handleWatchError(ctx context.Context, err error) (watch.Inte
 	case apierrors.IsMethodNotSupported(err):
 		// The resource does not support watches. This is not a failure, because the Reflector polls
 		// such a resource by relisting.
-		l.tracker.RecordUnwatchable(ctx)
+		s.tracker.RecordUnwatchable(ctx)
 		return nil, staleness.ErrNeedsRelist
 	case errors.Is(err, apiserver.ErrNoResponse):
 		// The response headers did not arrive within the idle timeout. Treat this like any other
 		// silent watch.
-		l.tracker.RecordWatch(ctx, watchpolicy.Result{End: watchpolicy.TimedOut})
+		s.tracker.RecordWatch(ctx, watchpolicy.Result{End: watchpolicy.TimedOut})
 		return watch.NewEmptyWatch(), nil
 	}
-	l.tracker.RecordWatch(ctx, watchpolicy.Result{End: watchpolicy.Broken})
+	s.tracker.RecordWatch(ctx, watchpolicy.Result{End: watchpolicy.Broken})
 	// If the client has given up on the watch, lists might still work.
 	if errors.Is(err, apiserver.ErrCannotOpen) {
 		return nil, staleness.ErrNeedsRelist
@@ -167,8 +171,9 @@ func (l *listWatch) handleWatchError(ctx context.Context, err error) (watch.Inte
 // event, and reports the outcome of the watch to the staleness.Tracker.
 type eventDecoder struct {
 	ctx    context.Context
-	source *listWatch
+	source *source
 	watch  *apiserver.Watch
+	filter eventFilter
 	// previousTimedOutAt is when the previous watch reached its idle timeout, or zero. It is reset
 	// by the first change. If a probe saw that change before this time, the previous watch was
 	// silent.
@@ -177,7 +182,7 @@ type eventDecoder struct {
 
 // Decode returns the next event for the Reflector.
 func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
-	l := d.source
+	s := d.source
 	eventType, raw, err := d.watch.Next()
 	if err != nil {
 		// If the stream ends in the middle of an event, the next watch delivers that event again.
@@ -189,46 +194,44 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 		// 410 Gone is the API server's normal way to request a relist, so do not record it as an
 		// error.
 		if status.Code != http.StatusGone {
-			l.tracker.RecordErrorEvent(d.ctx, apierrors.FromObject(status))
+			s.tracker.RecordErrorEvent(d.ctx, apierrors.FromObject(status))
 		}
 		return watch.Error, status, err
 	}
 
-	o := l.decoder.decode(raw)
+	o := s.decoder.decode(raw)
 	d.recordEvent(eventType, o)
-	previous := l.delivered.get(cache.MetaObjectToName(o))
+	previous := s.delivered.get(cache.MetaObjectToName(o))
 	switch {
-	case eventType == watch.Bookmark || !l.decoder.inShard(o) || l.isKnownToBeDeleted(o):
+	case eventType == watch.Bookmark || !s.decoder.inShard(o) || s.isKnownToBeDeleted(o):
 		// A bookmark advances the Reflector's resourceVersion without changing the store.
 		eventType = watch.Bookmark
 	case eventType == watch.Deleted:
-		o = l.transform(o, raw)
-		l.delivered.delete(o)
+		o = s.transform(o, raw)
+		s.delivered.delete(o)
 	default:
-		o = l.transform(o, raw)
-		l.logUndecodable(d.ctx, l.delivered.update(o))
+		o = s.transform(o, raw)
+		s.logUndecodable(d.ctx, s.delivered.update(o))
 	}
-	if u, ok := o.(*UndecodableError); ok && l.skipUndecodable {
-		eventType, o = l.decoder.skipEvent(eventType, u, previous)
-	}
+	eventType, o = d.filter(eventType, o, previous)
 	return eventType, o, nil
 }
 
 // recordEvent reports a change or a bookmark to the tracker and to the connection.
 func (d *eventDecoder) recordEvent(eventType watch.EventType, o Object) {
-	l := d.source
+	s := d.source
 	if eventType != watch.Bookmark {
 		if !d.previousTimedOutAt.IsZero() {
-			madeBy, found := l.client.Connection.MadeBy(o.GetResourceVersion(), l.tracker.Snapshot().ListStartedAt)
+			madeBy, found := s.client.Connection.MadeBy(o.GetResourceVersion(), s.tracker.Snapshot().ListStartedAt)
 			if found && madeBy.Before(d.previousTimedOutAt) {
-				l.tracker.RecordSilentWatch(d.ctx)
+				s.tracker.RecordSilentWatch(d.ctx)
 			}
 			d.previousTimedOutAt = time.Time{}
 		}
-		l.tracker.RecordChange(eventType, o)
-		l.client.Connection.RecordChange(o.GetResourceVersion())
+		s.tracker.RecordChange(eventType, o)
+		s.client.Connection.RecordChange(o.GetResourceVersion())
 	}
-	l.tracker.RecordEvent(d.ctx)
+	s.tracker.RecordEvent(d.ctx)
 }
 
 // Close closes the watch and records its result. It is called exactly once, before the Reflector
@@ -243,8 +246,8 @@ func (d *eventDecoder) Close() {
 // isKnownToBeDeleted reports whether o comes from a delayed watch event for an object that was
 // deleted later. This is the case if the object is not cached, and Informer.Confirm has verified
 // the cache against a list that is at least as new as the event.
-func (l *listWatch) isKnownToBeDeleted(o Object) bool {
-	return l.tracker.PredatesConfirmation(o.GetResourceVersion()) && l.delivered.get(cache.MetaObjectToName(o)) == nil
+func (s *source) isKnownToBeDeleted(o Object) bool {
+	return s.tracker.PredatesConfirmation(o.GetResourceVersion()) && s.delivered.get(cache.MetaObjectToName(o)) == nil
 }
 
 // listIdentities lists the metadata of all objects, so that the cache can be compared with the API
@@ -253,15 +256,15 @@ func (l *listWatch) isKnownToBeDeleted(o Object) bool {
 // It requests a page that is large enough for all objects, because older API servers read any
 // further pages from etcd. It keeps only the fields that [Identity] returns, because the remaining
 // metadata of an object can be hundreds of kilobytes.
-func (l *listWatch) listIdentities(ctx context.Context, expected int) (*internalversion.List, error) {
-	client, metadata := l.client, decoder{objectType: reflect.TypeFor[wire.Identity](), shard: l.decoder.shard}
+func (s *source) listIdentities(ctx context.Context, expected int) (*internalversion.List, error) {
+	client, metadata := s.client, decoder{objectType: reflect.TypeFor[wire.Identity](), shard: s.decoder.shard}
 	client.MetadataOnly = true
 	decode := func(raw wire.Raw) runtime.Object {
 		o, ok := metadata.decodeItem(raw)
 		if !ok {
 			return nil
 		}
-		if cached := l.delivered.get(cache.MetaObjectToName(o)); cached != nil && cached.GetResourceVersion() == o.GetResourceVersion() {
+		if cached := s.delivered.get(cache.MetaObjectToName(o)); cached != nil && cached.GetResourceVersion() == o.GetResourceVersion() {
 			return cached // needs no additional memory
 		}
 		return &metav1.PartialObjectMetadata{ObjectMeta: Identity(o)}
@@ -271,9 +274,9 @@ func (l *listWatch) listIdentities(ctx context.Context, expected int) (*internal
 	var filter logfilter.Filter
 	list, err := client.List(ctx, expected, decode, func(err error) {
 		switch {
-		case l.tracker.MeansNotInstalled(err):
+		case s.tracker.MeansNotInstalled(err):
 			cancel()
-		case ctx.Err() != nil, l.tracker.Snapshot().RequestErr != nil:
+		case ctx.Err() != nil, s.tracker.Snapshot().RequestErr != nil:
 			// The tracker logs an outage that affects the Reflector too.
 		case filter.Failure(err):
 			klog.FromContext(ctx).Error(err, "Cannot list for the consistency check")
