@@ -287,11 +287,3 @@ func (s *source) listIdentities(ctx context.Context, expected int) (*internalver
 	}
 	return list, err
 }
-
-// withoutWatchList wraps a ListWatch to disable client-go's WatchList feature, so that the
-// Reflector sends a regular list request. With WatchList, the Reflector gets the initial objects
-// from a watch, and waits for a bookmark that marks their end. If that bookmark is lost, the
-// Reflector hangs forever (kubernetes/kubernetes#140890).
-type withoutWatchList struct{ *cache.ListWatch }
-
-func (withoutWatchList) IsWatchListSemanticsUnSupported() bool { return true }
