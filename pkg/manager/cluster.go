@@ -7,15 +7,31 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/internal/dialer"
+	"github.com/steadwatch/steadwatch/pkg/manager/internal/election"
 	"github.com/steadwatch/steadwatch/pkg/manager/internal/metrics"
 )
 
-// newFactory returns an informer factory with the options that are the same for all clusters. Its
-// informers do not call event handlers until clusterSet.activate is called. newFactory also sets
+// newFactory returns the informer factory for a cluster. Its informers do not call event handlers
+// until clusterSet.activate is called.
+//
+// A write of a controller passes through these RoundTrippers, from its clientset to the API server:
+//
+//  1. informer.StrictReadYourWrites shows the result to the listers.
+//  2. Package shared limits the size of the response.
+//  3. Election.RejectNonLeaderWrites refuses the write unless this process leads.
+//  4. controller.RecordWrites attributes the write to its reconcile, to detect hot loops.
+//  5. Requests.Instrument counts the request for the metrics.
+//
+// Factory.ClientConfig adds the first two. newFactory adds the others to config, and sets
 // config.Timeout to one minute if it is unset.
-func newFactory(config *rest.Config, options *Options, o shared.FactoryOptions) *shared.Factory {
+func newFactory(config *rest.Config, options *Options, e *election.Election, requests *metrics.Requests,
+	o shared.FactoryOptions) *shared.Factory {
+	config.Wrap(requests.Instrument)
+	config.Wrap(controller.RecordWrites)
+	config.Wrap(e.RejectNonLeaderWrites)
 	// The API server uses the same timeout. Without a timeout, a lost response would block a
 	// worker.
 	config.Timeout = cmp.Or(config.Timeout, time.Minute)
@@ -51,12 +67,11 @@ type cluster struct {
 }
 
 // newCluster returns a cluster without a factory. The caller must set the factory. newCluster
-// modifies config, so that the cluster tracks the connections and counts the requests of all
-// clients that are built from config.
+// modifies config, so that the cluster tracks the connections of all clients that are built from
+// config.
 func newCluster(ctx context.Context, name string, config *rest.Config) *cluster {
 	ctx, stop := context.WithCancel(ctx)
 	c := &cluster{registration: newRegistration(ctx, name), stop: stop, requests: metrics.NewRequests(name)}
 	c.dialer = dialer.Install(config)
-	config.Wrap(c.requests.Instrument)
 	return c
 }

@@ -14,7 +14,6 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
-	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/internal/logfilter"
@@ -49,9 +48,8 @@ type clusterSet struct {
 func (s *clusterSet) add(ctx context.Context, name string, config *rest.Config, namespaces []string) (*shared.Factory, error) {
 	config = s.options.clientConfig(config)
 	c := newCluster(ctx, name, config)
-	config.Wrap(controller.RecordWrites)
-	config.Wrap(s.election.RejectNonLeaderWrites)
-	c.factory = newFactory(config, s.options, shared.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: s.monitor})
+	c.factory = newFactory(config, s.options, s.election, c.requests,
+		shared.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: s.monitor})
 
 	if err := s.register(c); err != nil {
 		c.stop()

@@ -22,6 +22,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
+	"github.com/steadwatch/steadwatch/pkg/manager/internal/metrics"
 )
 
 // These are the default timings of the leader election.
@@ -465,7 +466,7 @@ func TestLeaseHasTheLabelsThatThePluginReads(t *testing.T) {
 		server := newAPIServer()
 		config := &rest.Config{Host: "http://apiserver", Transport: server}
 		config.ContentType = "application/json"
-		e, err := newElection(config, parseOptions(t, "--shard=blue", "--leader-election-namespace=system"))
+		e, err := newElection(config, parseOptions(t, "--shard=blue", "--leader-election-namespace=system"), metrics.NewRequests(""))
 		if err != nil {
 			t.Fatal(err)
 		}

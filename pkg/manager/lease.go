@@ -13,6 +13,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/manager/internal/election"
+	"github.com/steadwatch/steadwatch/pkg/manager/internal/metrics"
 )
 
 // A Manager uses two Leases. One is used for leader election. The canary writes the other Lease to
@@ -26,11 +27,12 @@ const (
 	debugPortLabel = "steadwatch.tejo.dev/debug-port"
 )
 
-func newElection(config *rest.Config, o *Options) (*election.Election, error) {
+func newElection(config *rest.Config, o *Options, requests *metrics.Requests) (*election.Election, error) {
 	if o.DisableLeaderElection {
 		return election.Disabled(), nil
 	}
 	config = withoutRateLimit(config)
+	config.Wrap(requests.Instrument)
 	config.Wrap(closeConnectionOnFailure)
 	e, err := election.New(config, o.shardLease(o.Shard), o.LeaseDuration)
 	if err != nil {

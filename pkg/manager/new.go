@@ -4,7 +4,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/manager/explain"
@@ -28,18 +27,14 @@ func New(options *Options) (*Manager, error) {
 	}
 	m := &Manager{options: o, state: newProcessState(), events: &eventSender{}}
 
-	// The order matters, because a client only gets the wrappers that were added to config before
-	// the client was created. The election's client is created before RejectNonLeaderWrites is
-	// added, because a standby must be able to write the Lease.
+	// The election gets its client before newFactory wraps config, because a standby must be able
+	// to write the Lease.
 	requests := metrics.NewRequests("")
-	config.Wrap(requests.Instrument)
-	if m.election, err = newElection(config, o); err != nil {
+	if m.election, err = newElection(config, o, requests); err != nil {
 		return nil, err
 	}
-	config.Wrap(controller.RecordWrites)
-	config.Wrap(m.election.RejectNonLeaderWrites)
 	monitor := &informer.Monitor{}
-	factory := newFactory(config, o, shared.FactoryOptions{Namespaces: o.Namespaces, Monitor: monitor})
+	factory := newFactory(config, o, m.election, requests, shared.FactoryOptions{Namespaces: o.Namespaces, Monitor: monitor})
 	m.Config = factory.ClientConfig()
 	if !o.DisableCanary {
 		if m.canary, err = newCanary(config, o, factory); err != nil {
