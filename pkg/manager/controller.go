@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
@@ -215,7 +216,7 @@ func watchOtherShards(primary Primary, shard string) []*informer.Informer {
 	}
 	o := shared.Options{
 		Namespace:     requested.Namespace,
-		LabelSelector: strings.TrimPrefix(requested.LabelSelector+","+informer.ShardLabel, ","),
+		LabelSelector: strings.TrimPrefix(requested.LabelSelector+","+apis.ShardLabel, ","),
 		FieldSelector: requested.FieldSelector,
 		Optional:      requested.Optional,
 		Transform:     keepShardLabel,
@@ -228,6 +229,6 @@ func watchOtherShards(primary Primary, shard string) []*informer.Informer {
 
 func keepShardLabel(o informer.Object) {
 	kept := informer.Identity(o)
-	kept.Labels = map[string]string{informer.ShardLabel: o.GetLabels()[informer.ShardLabel]}
+	kept.Labels = map[string]string{apis.ShardLabel: o.GetLabels()[apis.ShardLabel]}
 	o.(*metav1.PartialObjectMetadata).ObjectMeta = kept
 }

@@ -19,8 +19,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 	"github.com/steadwatch/steadwatch/pkg/manager/internal/metrics"
 )
@@ -480,7 +480,7 @@ func TestLeaseHasTheLabelsThatThePluginReads(t *testing.T) {
 		want := map[string]string{
 			"steadwatch.tejo.dev/manager":    "test",
 			"steadwatch.tejo.dev/debug-port": "8082",
-			informer.ShardLabel:              "blue",
+			apis.ShardLabel:                  "blue",
 			"platform.tejo.dev/webapps":      "reconciled",
 			"core/pods":                      "reconciled",
 		}

@@ -9,8 +9,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/canary"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/manager/internal/election"
 	"github.com/steadwatch/steadwatch/pkg/manager/internal/metrics"
@@ -43,7 +43,7 @@ func newElection(config *rest.Config, o *Options, requests *metrics.Requests) (*
 	e.SetLabel(managerLabel, o.Name)
 	e.SetLabel(debugPortLabel, debugPort)
 	if o.isNamedShard() {
-		e.SetLabel(informer.ShardLabel, o.Shard)
+		e.SetLabel(apis.ShardLabel, o.Shard)
 	}
 	return e, nil
 }

@@ -10,8 +10,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/util/flowcontrol"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -48,7 +48,7 @@ type Options struct {
 	// Namespaces lists the namespaces that informers of namespaced resources watch. The default is
 	// all namespaces.
 	Namespaces []string
-	// Shard restricts this process to the objects whose informer.ShardLabel label has this value.
+	// Shard restricts this process to the objects whose apis.ShardLabel label has this value.
 	// The default, "", selects the objects without that label. "*" selects all objects. Any other
 	// value must be a DNS label that does not end in "-canary".
 	//
@@ -161,9 +161,9 @@ func (o *Options) shardSelector() string {
 	case allShards:
 		return ""
 	case "":
-		return "!" + informer.ShardLabel
+		return "!" + apis.ShardLabel
 	}
-	return informer.ShardLabel + "=" + o.Shard
+	return apis.ShardLabel + "=" + o.Shard
 }
 
 // QueueOptions returns a copy of a controller's own options, with the unset fields filled in from

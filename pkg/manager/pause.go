@@ -10,13 +10,14 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/manager/internal/metrics"
 )
 
-// SkipPaused wraps Reconcile, so that it skips the objects for which [controller.IsPaused] is true.
+// SkipPaused wraps Reconcile, so that it skips the objects for which [apis.IsPaused] is true.
 // If Pausable is false, it returns Reconcile unchanged. Manager.Add and the test fixture call it
 // for you. c must pass Validate.
 //
@@ -30,7 +31,7 @@ func (c Controller) SkipPaused(name string, events record.EventRecorder) control
 	var confirmed sync.Map // maps the key of each paused object that got its Event to the UID
 	return func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
 		o := cachedObject(primary, key)
-		if o == nil || !controller.IsPaused(o) {
+		if o == nil || !apis.IsPaused(o) {
 			confirmed.Delete(key)
 			return c.Reconcile(ctx, key)
 		}
@@ -40,7 +41,7 @@ func (c Controller) SkipPaused(name string, events record.EventRecorder) control
 				Namespace: key.Namespace, Name: key.Name, UID: o.GetUID(),
 			}
 			events.Event(reference, corev1.EventTypeNormal, "ReconcilePaused",
-				status.Sanitize("The controller "+name+" has paused, with the reason: "+o.GetAnnotations()[controller.PausedAnnotation]))
+				status.Sanitize("The controller "+name+" has paused, with the reason: "+o.GetAnnotations()[apis.PausedAnnotation]))
 		}
 		return controller.Result{Reason: "paused"}, nil
 	}
@@ -70,7 +71,7 @@ func cachedObject(informers []*informer.Informer, key cache.ObjectName) informer
 // resets the key's failure count and backoff.
 func (c *managedController) pauseHandler() cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{UpdateFunc: func(before, after any) {
-		if o := after.(metav1.Object); controller.IsPaused(o) != controller.IsPaused(before.(metav1.Object)) {
+		if o := after.(metav1.Object); apis.IsPaused(o) != apis.IsPaused(before.(metav1.Object)) {
 			c.queue.Add(cache.MetaObjectToName(o))
 		}
 	}}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
@@ -21,7 +22,7 @@ const pausedSeries = `steadwatch_objects_paused{controller="webapp",kind="WebApp
 
 func pausedWebApp(reason string) *v1alpha1.WebApp {
 	app := webApp("prod", "web")
-	app.Annotations = map[string]string{controller.PausedAnnotation: reason}
+	app.Annotations = map[string]string{apis.PausedAnnotation: reason}
 	return app
 }
 
@@ -42,7 +43,7 @@ func TestWhichObjectsArePaused(t *testing.T) {
 		app.SetGroupVersionKind(webApp("", "").GroupVersionKind())
 		app.SetNamespace("prod")
 		app.SetName("web")
-		app.SetAnnotations(map[string]string{controller.PausedAnnotation: reason})
+		app.SetAnnotations(map[string]string{apis.PausedAnnotation: reason})
 		return app
 	}
 	for name, test := range map[string]struct {
@@ -107,7 +108,7 @@ func TestPausedObjectIsNeitherFailingNorNotReady(t *testing.T) {
 		advance(time.Minute)
 		leader.checkMetrics("before the pause", map[string]string{failing: "1", notReady: "1", pausedSeries: ""})
 
-		app.Annotations = map[string]string{controller.PausedAnnotation: "incident\x1b[2J"}
+		app.Annotations = map[string]string{apis.PausedAnnotation: "incident\x1b[2J"}
 		server.put(t, "webapps", app)
 
 		leader.checkMetrics("during the pause", map[string]string{failing: "0", notReady: "", pausedSeries: "1"})

@@ -4,16 +4,16 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
 func TestShardDecidesTheSelectorAndTheLease(t *testing.T) {
 	tests := []struct{ name, shard, selector, wantSelector, wantLease string }{
-		{"default shard", "", "", "!" + informer.ShardLabel, "test"},
-		{"named shard", "blue", "", informer.ShardLabel + "=blue", "test-shard-blue"},
-		{"named shard and a selector", "blue", "team=shop", "team=shop," + informer.ShardLabel + "=blue", "test-shard-blue"},
+		{"default shard", "", "", "!" + apis.ShardLabel, "test"},
+		{"named shard", "blue", "", apis.ShardLabel + "=blue", "test-shard-blue"},
+		{"named shard and a selector", "blue", "team=shop", "team=shop," + apis.ShardLabel + "=blue", "test-shard-blue"},
 		{"all shards", "*", "team=shop", "team=shop", "test"},
 	}
 	for _, test := range tests {
@@ -73,7 +73,7 @@ func TestEachShardReconcilesOnlyItsObjects(t *testing.T) {
 				server.put(t, "webapps", webApp("prod", "unlabeled"))
 				for name, shard := range map[string]string{"blue": "blue", "green": "green", "empty": ""} {
 					app := webApp("prod", name)
-					app.Labels = map[string]string{informer.ShardLabel: shard}
+					app.Labels = map[string]string{apis.ShardLabel: shard}
 					server.put(t, "webapps", app)
 				}
 

@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/manager/internal/stall"
@@ -87,7 +88,7 @@ func (c *managedController) findStalls() map[stall.Stage][]cache.ObjectName {
 func (c *managedController) unpausedObjects(yield func(metav1.Object) bool) {
 	for _, i := range c.primary {
 		for _, o := range i.Items() {
-			if isPaused := c.isPausable && controller.IsPaused(o); !isPaused && !yield(o) {
+			if isPaused := c.isPausable && apis.IsPaused(o); !isPaused && !yield(o) {
 				return
 			}
 		}

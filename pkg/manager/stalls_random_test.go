@@ -24,9 +24,9 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/textlogger"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -142,7 +142,7 @@ func (h *healthyRun) writeStatus(key cache.ObjectName) {
 func (h *healthyRun) edit(random *rand.Rand, key cache.ObjectName) {
 	h.update(key, func(o *unstructured.Unstructured) {
 		if random.IntN(4) == 0 {
-			o.SetAnnotations(map[string]string{controller.PausedAnnotation: fmt.Sprint(!controller.IsPaused(o))})
+			o.SetAnnotations(map[string]string{apis.PausedAnnotation: fmt.Sprint(!apis.IsPaused(o))})
 			return
 		}
 		o.Object["spec"] = map[string]any{"drainTimeout": []string{"1s", "2s", "3s", "4"}[random.IntN(4)]}
@@ -156,7 +156,7 @@ func (h *healthyRun) createObjects() (keys []cache.ObjectName) {
 	for n := range h.Objects {
 		app := webApp([]string{"b", "a"}[n%2], fmt.Sprint("app", n))
 		if h.IsSharded && n%3 < 2 {
-			app.Labels = map[string]string{informer.ShardLabel: "blue"}
+			app.Labels = map[string]string{apis.ShardLabel: "blue"}
 		}
 		if !h.HasGeneration {
 			app.Generation = 0

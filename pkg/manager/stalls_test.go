@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/internal/statusfield"
@@ -57,7 +58,7 @@ func terminating(app *v1alpha1.WebApp) {
 func withoutStatus(app *v1alpha1.WebApp) { app.Status.Conditions = nil }
 
 func withPause(app *v1alpha1.WebApp) {
-	app.Annotations = map[string]string{controller.PausedAnnotation: "true"}
+	app.Annotations = map[string]string{apis.PausedAnnotation: "true"}
 }
 
 // The table omits the faults that crash the process. It also omits the faults that block a mutex,

@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/manager"
 )
@@ -24,7 +24,7 @@ func compareShards() {
 	defer c.Stop()
 	n := len(shards) * *shardSize
 	for i := range n {
-		meta := metav1.ObjectMeta{Name: fmt.Sprint(i), Labels: map[string]string{informer.ShardLabel: shards[i%len(shards)]}}
+		meta := metav1.ObjectMeta{Name: fmt.Sprint(i), Labels: map[string]string{apis.ShardLabel: shards[i%len(shards)]}}
 		must(c.kube.CoreV1().ConfigMaps("default").Create(ctx, &corev1.ConfigMap{ObjectMeta: meta}, metav1.CreateOptions{}))
 	}
 	for range *rounds {

@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/record"
 	gatewayclient "sigs.k8s.io/gateway-api/pkg/client/clientset/versioned/typed/apis/v1"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/applicationroute"
 	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
@@ -177,5 +178,5 @@ func ShardMove(shard, spec string) []byte {
 	if shard != "" {
 		label = ToJSON(shard)
 	}
-	return fmt.Appendf(nil, `{"metadata": {"labels": {%q: %s}}, "spec": %s}`, informer.ShardLabel, label, spec)
+	return fmt.Appendf(nil, `{"metadata": {"labels": {%q: %s}}, "spec": %s}`, apis.ShardLabel, label, spec)
 }

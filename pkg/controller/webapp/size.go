@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
@@ -45,11 +46,11 @@ func trimWebApp(o informer.Object) {
 	}
 	kept := informer.Identity(app)
 	metav1.SetMetaDataAnnotation(&kept, tooLargeKey, err.Error())
-	if reason, found := app.Annotations[controller.PausedAnnotation]; found {
-		metav1.SetMetaDataAnnotation(&kept, controller.PausedAnnotation, reason)
+	if reason, found := app.Annotations[apis.PausedAnnotation]; found {
+		metav1.SetMetaDataAnnotation(&kept, apis.PausedAnnotation, reason)
 	}
-	if shard, found := app.Labels[informer.ShardLabel]; found {
-		metav1.SetMetaDataLabel(&kept, informer.ShardLabel, shard)
+	if shard, found := app.Labels[apis.ShardLabel]; found {
+		metav1.SetMetaDataLabel(&kept, apis.ShardLabel, shard)
 	}
 	*app = v1alpha1.WebApp{ObjectMeta: kept, Status: app.Status}
 }

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
@@ -77,8 +78,8 @@ func (t childTrimmer) trimmedMetadata(o informer.Object) metav1.ObjectMeta {
 		kept.Annotations, kept.ManagedFields = o.GetAnnotations(), o.GetManagedFields()
 		kept.OwnerReferences = []metav1.OwnerReference{*metav1.GetControllerOfNoCopy(o)}
 	}
-	if shard, found := o.GetLabels()[informer.ShardLabel]; found {
-		kept.Labels = map[string]string{informer.ShardLabel: shard}
+	if shard, found := o.GetLabels()[apis.ShardLabel]; found {
+		kept.Labels = map[string]string{apis.ShardLabel: shard}
 	}
 	return kept
 }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -261,10 +262,10 @@ func (s *snapshot) diagnoseCachedObject(e controller.Entry, o metav1.Object) dia
 		return diagnosis{Verdict: unknown, Stage: atCache, Why: "there is no such object",
 			Do: "kubectl get " + s.resource + " --all-namespaces"}
 	}
-	if s.pausable && controller.IsPaused(o) {
-		reason := o.GetAnnotations()[controller.PausedAnnotation]
+	if s.pausable && apis.IsPaused(o) {
+		reason := o.GetAnnotations()[apis.PausedAnnotation]
 		return diagnosis{Verdict: paused, Stage: atWorker, Why: "its reconciles are paused, with the reason: " + reason,
-			Do: "To resume, remove the annotation " + controller.PausedAnnotation + ". Until then, the status keeps its last value."}
+			Do: "To resume, remove the annotation " + apis.PausedAnnotation + ". Until then, the status keeps its last value."}
 	}
 	if undecodable, ok := o.(*informer.UndecodableError); ok && undecodable.DeletionTimestamp == nil {
 		return diagnosis{Verdict: blocked, Stage: atCache, Why: undecodable.Error(), Do: undecodable.Fix(s.resource),

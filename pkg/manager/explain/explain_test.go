@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -280,12 +281,12 @@ func TestOnlyTheLeaderGivesAVerdict(t *testing.T) {
 }
 
 func TestExplainObjectOfAnotherShard(t *testing.T) {
-	const doAskOrStart = "Ask the leader of that shard. If there is none, start the shard or change the label " + informer.ShardLabel + "."
-	blue := map[string]string{informer.ShardLabel: "blue"}
+	const doAskOrStart = "Ask the leader of that shard. If there is none, start the shard or change the label " + apis.ShardLabel + "."
+	blue := map[string]string{apis.ShardLabel: "blue"}
 	notRunning := diagnosis{
 		Verdict: blocked, Stage: atCache,
 		Why: `it belongs to shard "blue", which is not running`,
-		Do:  "Start that shard, or change the label " + informer.ShardLabel + ".",
+		Do:  "Start that shard, or change the label " + apis.ShardLabel + ".",
 	}
 	lease := func(holder string, age time.Duration) *coordinationv1.Lease {
 		return &coordinationv1.Lease{Spec: coordinationv1.LeaseSpec{
@@ -327,10 +328,10 @@ func TestExplainObjectOfAnotherShard(t *testing.T) {
 		},
 		{
 			name:   "the label is empty",
-			labels: map[string]string{informer.ShardLabel: ""},
+			labels: map[string]string{apis.ShardLabel: ""},
 			want: diagnosis{
 				Verdict: blocked, Stage: atCache,
-				Why: "no shard selects the object, because the label " + informer.ShardLabel + " is empty",
+				Why: "no shard selects the object, because the label " + apis.ShardLabel + " is empty",
 				Do:  "Remove that label, or set it to the name of a shard.",
 			},
 		},
@@ -341,7 +342,7 @@ func TestExplainObjectOfAnotherShard(t *testing.T) {
 				app := webApp("web", ready)
 				app.Labels = test.labels
 				s := setup{
-					options: informer.Options{LabelSelector: informer.ShardLabel + "=green"},
+					options: informer.Options{LabelSelector: apis.ShardLabel + "=green"},
 					live:    map[string]any{webPath: app, leasePath: test.lease},
 				}
 				if !test.noLeaderElection {

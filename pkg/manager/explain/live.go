@@ -16,8 +16,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 const (
@@ -69,7 +69,7 @@ func (v *controllerView) queryLive(ctx context.Context, key cache.ObjectName) (d
 
 	options := primary.ListOptions()
 	unmatched := unmatchedLabels(options.LabelSelector, live)
-	if slices.Contains(unmatched, informer.ShardLabel) {
+	if slices.Contains(unmatched, apis.ShardLabel) {
 		return v.queryShard(ctx, live)
 	}
 	// Field selectors and shard selectors are not evaluated here. If such a selector is set and the
@@ -118,14 +118,14 @@ func unmatchedLabels(selector string, o metav1.Object) (keys []string) {
 // it reads that shard's leader election Lease to find out whether the shard is running. If reading
 // the Lease fails, queryShard returns a less specific diagnosis together with the error.
 func (v *controllerView) queryShard(ctx context.Context, live metav1.Object) (diagnosis, error) {
-	shard, isLabeled := live.GetLabels()[informer.ShardLabel]
+	shard, isLabeled := live.GetLabels()[apis.ShardLabel]
 	if isLabeled && shard == "" {
 		return diagnosis{Verdict: blocked, Stage: atCache,
-			Why: "no shard selects the object, because the label " + informer.ShardLabel + " is empty",
+			Why: "no shard selects the object, because the label " + apis.ShardLabel + " is empty",
 			Do:  "Remove that label, or set it to the name of a shard."}, nil
 	}
 	d := diagnosis{Verdict: unknown, Stage: atCache, Why: "it belongs to the default shard",
-		Do: "Ask the leader of that shard. If there is none, start the shard or change the label " + informer.ShardLabel + "."}
+		Do: "Ask the leader of that shard. If there is none, start the shard or change the label " + apis.ShardLabel + "."}
 	if isLabeled {
 		d.Why = fmt.Sprintf("it belongs to shard %q", shard)
 	}
@@ -142,7 +142,7 @@ func (v *controllerView) queryShard(ctx context.Context, live metav1.Object) (di
 		return d, nil
 	}
 	d.Verdict, d.Why = blocked, d.Why+", which is not running"
-	d.Do = "Start that shard, or change the label " + informer.ShardLabel + "."
+	d.Do = "Start that shard, or change the label " + apis.ShardLabel + "."
 	return d, nil
 }
 

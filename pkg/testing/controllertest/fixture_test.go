@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/manager"
@@ -15,7 +16,7 @@ import (
 
 func TestFixtureSkipsAPausedObjectOnlyIfTheControllerIsPausable(t *testing.T) {
 	resource := corev1.SchemeGroupVersion.WithResource("nodes")
-	paused := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", Annotations: map[string]string{controller.PausedAnnotation: "repair"}}}
+	paused := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", Annotations: map[string]string{apis.PausedAnnotation: "repair"}}}
 	for pausable, want := range map[bool]string{true: "paused", false: "reconciled"} {
 		f := NewFixture(t, func(scope *shared.Scope, _ *controller.Queue) (manager.Controller, error) {
 			return manager.Controller{

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
@@ -94,7 +94,7 @@ func TestRouteMovesToAnotherShard(t *testing.T) {
 	f.WaitForResponse(explanation, `unknown: it belongs to shard "blue", whose leader is `)
 	f.WaitForRouteCondition("Ready", "False WaitingForGateway")
 	f.WaitForHTTPRoute("in the new shard, with an unchanged spec", func(r *gatewayv1.HTTPRoute) bool {
-		return r.Labels[informer.ShardLabel] == "blue" && r.Generation == 1
+		return r.Labels[apis.ShardLabel] == "blue" && r.Generation == 1
 	})
 
 	move("", `{"tlsSecret": null}`)

@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/util/flowcontrol"
 
-	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 	"github.com/steadwatch/steadwatch/test/e2e"
@@ -32,7 +32,7 @@ func TestShards(t *testing.T) {
 	f.Must(f.ControlPlane.ApplyFile(t.Context(), "../../../manifests/crd"))
 	apply := func(n int, shard, replicas string) {
 		if shard != "" {
-			shard = informer.ShardLabel + ": " + shard
+			shard = apis.ShardLabel + ": " + shard
 		}
 		name := fmt.Sprint("web-", n)
 		const template = "{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, " +
@@ -92,7 +92,7 @@ func convergedObjects(f *e2e.Fixture) (objects sets.Set[string]) {
 			if !meta.IsStatusConditionTrue(app.Status.Conditions, "Ready") || app.Status.ObservedGeneration != app.Generation {
 				return fmt.Errorf("%s: got the status %+v, want Ready at generation %d", app.Name, app.Status, app.Generation)
 			}
-			shardOf[app.Name] = app.Labels[informer.ShardLabel]
+			shardOf[app.Name] = app.Labels[apis.ShardLabel]
 		}
 		objects = sets.New[string]()
 		for _, r := range []schema.GroupVersionResource{
@@ -101,8 +101,8 @@ func convergedObjects(f *e2e.Fixture) (objects sets.Set[string]) {
 			owned, err := client.Resource(r).Namespace(f.Namespace).List(f.Context(), metav1.ListOptions{})
 			f.Must(err)
 			for _, o := range owned.Items {
-				if shard, isChild := shardOf[o.Name]; isChild && o.Labels[informer.ShardLabel] != shard {
-					return fmt.Errorf("%s/%s: got the shard %q, want %q", r.Resource, o.Name, o.Labels[informer.ShardLabel], shard)
+				if shard, isChild := shardOf[o.Name]; isChild && o.Labels[apis.ShardLabel] != shard {
+					return fmt.Errorf("%s/%s: got the shard %q, want %q", r.Resource, o.Name, o.Labels[apis.ShardLabel], shard)
 				}
 				objects.Insert(fmt.Sprint(r.Resource, "/", o.Name, " ", o.UID))
 			}

@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
@@ -42,13 +42,13 @@ func TestOldShardUndoesNothing(t *testing.T) {
 				f.Must(err)
 			}
 			waitForChildrenIn := func(shard string) {
-				f.WaitForDeployment("the shard "+shard, func(d *appsv1.Deployment) bool { return d.Labels[informer.ShardLabel] == shard })
+				f.WaitForDeployment("the shard "+shard, func(d *appsv1.Deployment) bool { return d.Labels[apis.ShardLabel] == shard })
 				poll.Eventually(t, "the shard of the Service", func() error {
 					service, err := f.Services().Get(t.Context(), "web", metav1.GetOptions{})
 					if err != nil {
 						return err
 					}
-					return e2e.Equal(service.Labels[informer.ShardLabel], shard)
+					return e2e.Equal(service.Labels[apis.ShardLabel], shard)
 				})
 			}
 			config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "settings"}}

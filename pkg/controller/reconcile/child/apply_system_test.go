@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
@@ -352,9 +352,9 @@ func TestChildFollowsItsOwnersShard(t *testing.T) {
 	withoutReplicas := strings.Replace(deployment, "replicas: 3", "", 1)
 	moveTo := func(shard string) {
 		t.Helper()
-		f.owner.Labels = map[string]string{informer.ShardLabel: shard}
+		f.owner.Labels = map[string]string{apis.ShardLabel: shard}
 		moved := f.mustApply(withoutReplicas)
-		if got := moved.GetLabels()[informer.ShardLabel]; got != shard {
+		if got := moved.GetLabels()[apis.ShardLabel]; got != shard {
 			t.Errorf("got shard %q, want %q", got, shard)
 		}
 		if moved.GetUID() != created.GetUID() {
@@ -367,7 +367,7 @@ func TestChildFollowsItsOwnersShard(t *testing.T) {
 	moveTo("a")
 	moveTo("b")
 	moveTo("")
-	f.edit(setField("/metadata/labels", "{"+informer.ShardLabel+": by-hand}"))
+	f.edit(setField("/metadata/labels", "{"+apis.ShardLabel+": by-hand}"))
 	moveTo("")
 }
 

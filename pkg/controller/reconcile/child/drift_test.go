@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -172,8 +172,8 @@ func TestRevertIsAnEvent(t *testing.T) {
 		},
 		"a shard label that was set by hand": {
 			cached: changed(upToDate, inShard("by-hand"),
-				managedBy(ours(settingsFields), theirs(`{f:metadata: {f:labels: {f:`+informer.ShardLabel+`: {}}}}`))),
-			want: `.metadata.labels.` + informer.ShardLabel + `, changed by field manager "intruder"`,
+				managedBy(ours(settingsFields), theirs(`{f:metadata: {f:labels: {f:`+apis.ShardLabel+`: {}}}}`))),
+			want: `.metadata.labels.` + apis.ShardLabel + `, changed by field manager "intruder"`,
 		},
 		"a new configuration":              {cached: newChild(t, otherSettings, managedBy(ours(settingsFields)))},
 		"a move to another shard":          {cached: upToDate, shard: "b"},
@@ -216,7 +216,7 @@ func TestContestedErrorNamesTheWriterAndTheField(t *testing.T) {
 		},
 		"shard label": {
 			drifted: newChild(t, settings, managedBy(ours(settingsFields)), inShard("by-hand")),
-			want:    "keeps changing .metadata.labels." + informer.ShardLabel,
+			want:    "keeps changing .metadata.labels." + apis.ShardLabel,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

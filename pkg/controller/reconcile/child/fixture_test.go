@@ -20,8 +20,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/rest"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -90,7 +90,7 @@ func inNamespace(namespace string) change {
 }
 
 func inShard(shard string) change {
-	return func(o metav1.Object) { o.SetLabels(map[string]string{informer.ShardLabel: shard}) }
+	return func(o metav1.Object) { o.SetLabels(map[string]string{apis.ShardLabel: shard}) }
 }
 
 func atVersion(resourceVersion string) change {

@@ -15,9 +15,9 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 )
 
@@ -57,7 +57,7 @@ func TestEmptyValuesAreAppliedOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, test.resource)
-			f.owner.Generation, f.owner.Labels = 1, map[string]string{informer.ShardLabel: "a"} // both add to the metadata
+			f.owner.Generation, f.owner.Labels = 1, map[string]string{apis.ShardLabel: "a"} // both add to the metadata
 			var previous map[string]any
 			for _, value := range []string{"one", "two"} {
 				manifest := strings.ReplaceAll(test.manifest, "VALUE", value)

@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -51,7 +52,7 @@ func TestNoChildIsCreatedForADeletedOwner(t *testing.T) {
 	})
 
 	f.owner.DeletionTimestamp = new(metav1.Now())
-	f.owner.Labels = map[string]string{informer.ShardLabel: "a"} // makes Apply write, although the cache still has the child
+	f.owner.Labels = map[string]string{apis.ShardLabel: "a"} // makes Apply write, although the cache still has the child
 	if _, err := f.apply(deployment); !errors.Is(err, child.ErrOwnerDeleted) {
 		t.Errorf("Apply: got error %v, want ErrOwnerDeleted", err)
 	}
@@ -72,7 +73,7 @@ func startInformers(t *testing.T, factory *shared.Factory) {
 func TestCreatedJobIsListedAtOnceAndPrunedWithItsPod(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, configMaps)
-	f.owner.Labels = map[string]string{informer.ShardLabel: "a"}
+	f.owner.Labels = map[string]string{apis.ShardLabel: "a"}
 	var watches watchGate
 	config := plane.ForTest(t).Config()
 	config.Wrap(watches.wrap)
@@ -91,7 +92,7 @@ func TestCreatedJobIsListedAtOnceAndPrunedWithItsPod(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := created.Labels[informer.ShardLabel]; got != "a" {
+			if got := created.Labels[apis.ShardLabel]; got != "a" {
 				t.Errorf("got shard %q, want the owner's %q", got, "a")
 			}
 			if got := len(jobs.List(f.owner)); got != want {

@@ -11,9 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
@@ -32,7 +32,7 @@ metadata:
   namespace: prod
   generateName: run-
   annotations: {` + generationAnnotation + `: owner-uid/0}
-  labels: {team: shop, ` + informer.ShardLabel + `: a}
+  labels: {team: shop, ` + apis.ShardLabel + `: a}
   ownerReferences:
   - {apiVersion: v1, kind: ServiceAccount, name: owner, uid: owner-uid, controller: true, blockOwnerDeletion: true}`)
 	if diff := cmp.Diff(want, server.bodies[0].Object); diff != "" {

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
@@ -110,7 +111,7 @@ func (c *Controller) ConvergenceHandler(isPausable bool) cache.ResourceEventHand
 			if o.GetGeneration() != before.(metav1.Object).GetGeneration() {
 				changedAt.Store(key, time.Now())
 			}
-			if isPausable && (controller.IsPaused(o) || controller.IsPaused(before.(metav1.Object))) {
+			if isPausable && (apis.IsPaused(o) || apis.IsPaused(before.(metav1.Object))) {
 				// Discard the measurement, because the time spent paused does not reflect the speed
 				// of the controller.
 				changedAt.Delete(key)

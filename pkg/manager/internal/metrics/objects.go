@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -50,7 +50,7 @@ func notReadyReasons(primary []*informer.Informer, isPausable bool) (kind string
 	reasons = map[string][]string{}
 	for _, i := range primary {
 		for _, o := range i.Items() {
-			if isPausable && controller.IsPaused(o) {
+			if isPausable && apis.IsPaused(o) {
 				continue
 			}
 			if reason, isNotReady := notReadyReason(o); isNotReady {
@@ -83,7 +83,7 @@ func CollectPaused(samples chan<- prometheus.Metric, name string, primary []*inf
 	var namespaces []string
 	for _, i := range primary {
 		for _, o := range i.Items() {
-			if !controller.IsPaused(o) {
+			if !apis.IsPaused(o) {
 				continue
 			}
 			namespaces = append(namespaces, o.GetNamespace())
@@ -130,7 +130,7 @@ func CollectShardObjects(samples chan<- prometheus.Metric, name string, labeled 
 	var shards []string
 	for _, i := range labeled {
 		for _, o := range i.Items() {
-			shards = append(shards, cmp.Or(o.GetLabels()[informer.ShardLabel], "_empty"))
+			shards = append(shards, cmp.Or(o.GetLabels()[apis.ShardLabel], "_empty"))
 		}
 	}
 	for shard, count := range countValues(shards, maxShards) {

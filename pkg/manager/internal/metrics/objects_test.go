@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
@@ -105,7 +106,7 @@ func TestUndecodableBuiltInObjectIsCountedWithTheKindOfTheOthers(t *testing.T) {
 func TestObjectsAreCountedByShard(t *testing.T) {
 	var pods []any
 	for name, shard := range map[string]string{"a": "blue", "b": "blue", "c": ""} {
-		metadata := metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: map[string]string{informer.ShardLabel: shard}}
+		metadata := metav1.ObjectMeta{Namespace: "shop", Name: name, Labels: map[string]string{apis.ShardLabel: shard}}
 		pods = append(pods, &metav1.PartialObjectMetadata{ObjectMeta: metadata})
 	}
 

@@ -1,8 +1,14 @@
-package controller
+// Package apis defines the label and the annotation with which users control an object of any kind.
+// Its subdirectories define the kinds WebApp and ApplicationRoute.
+package apis
 
 import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
+
+// ShardLabel is the key of the label that assigns an object to a shard. The object is handled by
+// the manager whose --shard flag equals the value of the label.
+const ShardLabel = "steadwatch.tejo.dev/shard"
 
 // PausedAnnotation is the key of the annotation that pauses the reconciles of an object, if its
 // controller has opted in with manager.Controller.Pausable. The annotation's value is the reason
