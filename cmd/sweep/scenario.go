@@ -119,9 +119,9 @@ func decodeFile(path string) (file scenarioFile, _ error) {
 	return file, err
 }
 
-// find returns a Controller that runs the program in the directory dir. It returns an error if the
+// find returns a RunFunc that runs the program in the directory dir. It returns an error if the
 // command is empty or the binary is not found.
-func (p program) find(dir string) (sweep.Controller, error) {
+func (p program) find(dir string) (sweep.RunFunc, error) {
 	if len(p.Command) == 0 {
 		return nil, errors.New("missing: want a list such as [./manager, --leader-elect=false]")
 	}

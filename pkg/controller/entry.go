@@ -7,27 +7,27 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// State describes whether a key in the Queue is idle, delayed, queued or being processed.
-type State string
+// KeyState describes whether a key in the Queue is idle, delayed, queued or being processed.
+type KeyState string
 
 // The states of a key.
 const (
 	// StateIdle means that no reconcile is scheduled, for example after a terminal error. The key
 	// waits for the next event.
-	StateIdle State = "Idle"
+	StateIdle KeyState = "Idle"
 	// StateDelayed means that the key waits for its backoff, its RequeueAfter, the end of a batch,
 	// or the delay that slows down a hot loop.
-	StateDelayed State = "Delayed"
+	StateDelayed KeyState = "Delayed"
 	// StateQueued means that the key waits for a free worker.
-	StateQueued State = "Queued"
+	StateQueued KeyState = "Queued"
 	// StateProcessing means that the key is being reconciled.
-	StateProcessing State = "Processing"
+	StateProcessing KeyState = "Processing"
 )
 
 // Entry is a snapshot of the state of one key in the Queue.
 type Entry struct {
 	Key   cache.ObjectName
-	State State
+	State KeyState
 	// Since is when the key entered its State or was moved to a higher Priority.
 	Since time.Time
 	// Due is when a Delayed key will be enqueued. For a Processing key, Due is the deadline of the

@@ -79,7 +79,7 @@ func TestRetryAfterLengthensTheBackoff(t *testing.T) {
 	tests := []struct {
 		name      string
 		err       error
-		wantState State
+		wantState KeyState
 		wantDelay time.Duration
 	}{
 		{"longer than the backoff and its cap", RetryAfter(errDown, time.Hour), StateDelayed, time.Hour},

@@ -30,7 +30,7 @@ type item struct {
 	position fairqueue.Item
 
 	// These fields are described at Entry. last is nil before the key's first outcome.
-	state       State
+	state       KeyState
 	since, due  time.Time
 	priority    Priority
 	last        *Outcome

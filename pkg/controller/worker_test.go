@@ -78,7 +78,7 @@ func TestNilPointerErrorCountsAsPanic(t *testing.T) {
 func TestFailedKeyGoesFromProcessingToDelayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // on a real clock, the backoff could end before the last check
 		var q *Queue
-		var stateInCallback State
+		var stateInCallback KeyState
 		q = newQueue(t, Options{OnReconcile: func(Outcome) { stateInCallback = q.Entries()[0].State }})
 		q.Add(key("a", "web"))
 

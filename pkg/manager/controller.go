@@ -86,7 +86,7 @@ type managedController struct {
 	endScope      context.CancelFunc
 	queue         *controller.Queue
 	reconcileFunc controller.ReconcileFunc
-	metrics       *metrics.Controller
+	metrics       *metrics.Recorder
 	progress      *stall.ReconcileLog
 
 	// required lists the informers that must sync before a key is reconciled. The primary informers
@@ -110,7 +110,7 @@ type managedController struct {
 func newManagedController(ctx context.Context, name string, o controller.Options, factory *shared.Factory) *managedController {
 	c := &managedController{
 		registration: newRegistration(ctx, name),
-		metrics:      metrics.NewController(name),
+		metrics:      metrics.NewRecorder(name),
 		progress:     stall.NewReconcileLog(),
 	}
 	// The scope does not end with ctx, because the informers must keep running until the last

@@ -91,7 +91,7 @@ func (s *controllerSet) register(c *managedController) (done func(), err error) 
 // labels the leader election Lease with the controller's resource, so that kubectl steadwatch can
 // find the process that reconciles an object.
 func (s *controllerSet) addToExplain(c *managedController, primary Primary) (remove func(), err error) {
-	explained := explain.Controller{
+	explained := explain.Target{
 		Queue:          c.queue,
 		Informers:      c.required,
 		ShardLease:     s.options.shardLease,

@@ -40,7 +40,7 @@ func TestPrimaryInformerMustCacheWhatTheManagerAndExplainRead(t *testing.T) {
 		{deployments("status.conditions.type", "status.observedGeneration"), false, "does not cache status.conditions:"},
 	} {
 		managerErr := Controller{Primary: test.primary, Pausable: test.pausable, Reconcile: succeed}.Validate()
-		_, explainErr := handler.Add(explain.Controller{
+		_, explainErr := handler.Add(explain.Target{
 			Resource: test.primary.Resource(), Informers: test.primary.Informers(), Pausable: test.pausable,
 		})
 		for _, err := range []error{managerErr, explainErr} {

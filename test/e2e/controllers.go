@@ -32,7 +32,7 @@ import (
 
 // Controllers holds the WebApp and ApplicationRoute controllers that run in the test's process.
 type Controllers struct {
-	Apps, Routes explain.Controller // each lists the informer for its own resource first
+	Apps, Routes explain.Target // each lists the informer for its own resource first
 	informers    []*informer.Informer
 	cancel       context.CancelFunc
 	running      sync.WaitGroup
@@ -65,11 +65,11 @@ func (f *Fixture) startControllersWith(server *rest.Config) {
 
 	appScope, appQueue := factory.NewScope(ctx), controller.NewQueue(f.Namespace, controller.Options{})
 	apps := webapp.New(kubernetes.NewForConfigOrDie(config), client, appScope, appQueue, recorder)
-	c.Apps = explain.Controller{Resource: webapp.Resource, Queue: appQueue, Informers: appScope.Informers()}
+	c.Apps = explain.Target{Resource: webapp.Resource, Queue: appQueue, Informers: appScope.Informers()}
 
 	routeScope, routeQueue := factory.NewScope(ctx), controller.NewQueue(f.Namespace, controller.Options{})
 	routes := applicationroute.New(gatewayclient.NewForConfigOrDie(config), client, routeScope, routeQueue, recorder, f.RouteOptions)
-	c.Routes = explain.Controller{Resource: applicationroute.Resource, Queue: routeQueue, Informers: routeScope.Informers()}
+	c.Routes = explain.Target{Resource: applicationroute.Resource, Queue: routeQueue, Informers: routeScope.Informers()}
 
 	c.informers = factory.Informers()
 	factory.Start(ctx)
@@ -244,7 +244,7 @@ func (f *Fixture) Settle() []string {
 	poll.Eventually(f, "the controllers to stop writing", func() error {
 		_, before := f.Requests.peek()
 		f.WaitUntilIdle()
-		for _, c := range []explain.Controller{f.Controllers.Apps, f.Controllers.Routes} {
+		for _, c := range []explain.Target{f.Controllers.Apps, f.Controllers.Routes} {
 			for _, o := range c.Informers[0].Items() {
 				c.Queue.Add(cache.MetaObjectToName(o))
 			}

@@ -340,7 +340,7 @@ func TestConvergedAndProgressingNeedEvidence(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		needsReconcile func(metav1.Object) (bool, time.Time)
-		state          controller.State
+		state          controller.KeyState
 		observed       int64
 		want           verdict
 	}{

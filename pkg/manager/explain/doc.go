@@ -6,7 +6,7 @@
 // manager serves them like this:
 //
 //	handler, err := explain.NewHandler(config, elector, monitor)
-//	remove, err := handler.Add(explain.Controller{
+//	remove, err := handler.Add(explain.Target{
 //		Resource: nodes.Resource(), Queue: queue, Informers: scope.Informers(),
 //	})
 //	err = http.ListenAndServe("localhost:8082", handler)

@@ -29,7 +29,7 @@ func ExampleHandler() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	if _, err := handler.Add(explain.Controller{Resource: nodes.Resource(), Queue: queue, Informers: nodes.Informers()}); err != nil {
+	if _, err := handler.Add(explain.Target{Resource: nodes.Resource(), Queue: queue, Informers: nodes.Informers()}); err != nil {
 		log.Fatal(err)
 	}
 

@@ -149,7 +149,7 @@ func start(t *testing.T, s setup) *fixture {
 	}
 
 	queue := newQueue(t, "webapp")
-	handler := newHandler(t, config, s.leader, Controller{
+	handler := newHandler(t, config, s.leader, Target{
 		Resource:   webAppResource,
 		Queue:      queue,
 		Informers:  []*informer.Informer{webApps},
@@ -158,7 +158,7 @@ func start(t *testing.T, s setup) *fixture {
 	return &fixture{handler: handler, server: server, informer: webApps, queue: queue}
 }
 
-func newHandler(t testing.TB, config *rest.Config, leader *leaderelection.LeaderElector, controllers ...Controller) *Handler {
+func newHandler(t testing.TB, config *rest.Config, leader *leaderelection.LeaderElector, controllers ...Target) *Handler {
 	t.Helper()
 	handler, err := NewHandler(config, leader, nil)
 	if err != nil {

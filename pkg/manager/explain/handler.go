@@ -83,7 +83,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.mux.Serv
 //
 // Add returns an error if the option Fields of a primary informer leaves out status.conditions or
 // status.observedGeneration, or the annotations of a pausable controller.
-func (h *Handler) Add(c Controller) (remove func(), _ error) {
+func (h *Handler) Add(c Target) (remove func(), _ error) {
 	v := newControllerView(c, h.process)
 	if err := stall.CheckFields(v.primaryInformers(), c.Pausable); err != nil {
 		return nil, err

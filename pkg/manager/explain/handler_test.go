@@ -113,10 +113,10 @@ func (p pageData) keys() (keys []string) {
 }
 
 func TestKindSelectsTheController(t *testing.T) {
-	var controllers []Controller
+	var controllers []Target
 	for n, name := range []string{"proxies.example.com", "services.example.com", "services", "podtemplates", "pods"} {
 		resource := schema.ParseGroupResource(name).WithVersion("v1")
-		controllers = append(controllers, Controller{Resource: resource, Queue: newQueue(t, fmt.Sprint("queue-", n))})
+		controllers = append(controllers, Target{Resource: resource, Queue: newQueue(t, fmt.Sprint("queue-", n))})
 	}
 	handler := newHandler(t, &rest.Config{}, nil, controllers...)
 	tests := []struct{ name, kind, want string }{
@@ -295,7 +295,7 @@ func TestQueueCountsAllKeysAndLists20OfEachPriority(t *testing.T) {
 		q.AddWithPriority(cache.NewObjectName("prod", fmt.Sprint("listed-", n)), controller.PriorityLow)
 		q.AddWithPriority(cache.NewObjectName("prod", fmt.Sprint("edited-", n)), controller.PriorityHigh)
 	}
-	handler := newHandler(t, &rest.Config{}, nil, Controller{Resource: webAppResource, Queue: q})
+	handler := newHandler(t, &rest.Config{}, nil, Target{Resource: webAppResource, Queue: q})
 	type summary struct {
 		Count   map[string]int
 		Entries []struct{ Priority string }

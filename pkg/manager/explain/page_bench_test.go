@@ -33,7 +33,7 @@ func BenchmarkPage(b *testing.B) {
 	go webApps.RunWithContext(b.Context())
 	informer.WaitForCacheSync(b.Context(), webApps)
 	handler := newHandler(b, config, nil,
-		Controller{Resource: webAppResource, Queue: newQueue(b, "webapp"), Informers: []*informer.Informer{webApps}})
+		Target{Resource: webAppResource, Queue: newQueue(b, "webapp"), Informers: []*informer.Informer{webApps}})
 
 	before := cpuTime(b)
 	for b.Loop() {

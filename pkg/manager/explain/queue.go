@@ -84,7 +84,7 @@ func (all queueSummaries) String() string {
 func (q queueSummary) keyTable() string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	states := []controller.State{controller.StateProcessing, controller.StateQueued, controller.StateDelayed, controller.StateIdle}
+	states := []controller.KeyState{controller.StateProcessing, controller.StateQueued, controller.StateDelayed, controller.StateIdle}
 	for _, state := range states {
 		for _, e := range q.Entries {
 			if e.State == state {

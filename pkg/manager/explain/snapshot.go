@@ -37,7 +37,7 @@ type snapshot struct {
 	// running holds the entries that hold a worker, oldest first.
 	running []controller.Entry
 	queue   stall.QueueState
-	// needsReconcile is Controller.NeedsReconcile, and can be nil.
+	// needsReconcile is Target.NeedsReconcile, and can be nil.
 	needsReconcile func(metav1.Object) (bool, time.Time)
 }
 

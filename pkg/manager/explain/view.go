@@ -20,8 +20,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 )
 
-// Controller describes a controller whose objects a [Handler] explains. Pass it to [Handler.Add].
-type Controller struct {
+// Target describes a controller whose objects a [Handler] explains. Pass it to [Handler.Add].
+type Target struct {
 	// Resource is the primary resource, which the keys in Queue refer to. Leave it empty if the
 	// keys refer to something outside Kubernetes.
 	Resource schema.GroupVersionResource
@@ -75,10 +75,10 @@ func newClients(config *rest.Config) (clients, error) {
 // maxLiveResults is the maximum number of queryLive results that are cached for each controller.
 const maxLiveResults = 1000
 
-// controllerView wraps a Controller with the clients and cached query results that the Handler
+// controllerView wraps a Target with the clients and cached query results that the Handler
 // needs to explain the controller's objects.
 type controllerView struct {
-	Controller
+	Target
 	process process
 
 	// objectClients returns the clients for the cluster that contains the primary objects. The
@@ -91,8 +91,8 @@ type controllerView struct {
 	liveResults *lru.Cache
 }
 
-func newControllerView(c Controller, p process) *controllerView {
-	v := &controllerView{Controller: c, process: p, liveResults: lru.New(maxLiveResults)}
+func newControllerView(c Target, p process) *controllerView {
+	v := &controllerView{Target: c, process: p, liveResults: lru.New(maxLiveResults)}
 	v.objectClients = sync.OnceValues(func() (clients, error) {
 		if v.cluster() == "" {
 			return p.clients, nil

@@ -114,7 +114,7 @@ func TestAStaleCacheMarksTheObjectsThatNeedIt(t *testing.T) {
 				}}
 				config := &rest.Config{Host: "http://apiserver", Transport: secretsServer{server, test.forbidden}}
 				factory := shared.NewFactory(config, shared.FactoryOptions{Namespaces: test.namespaces})
-				c := Controller{Resource: webAppResource, Queue: newQueue(t, "webapp")}
+				c := Target{Resource: webAppResource, Queue: newQueue(t, "webapp")}
 				if test.clusterWide {
 					shared.ClusterWide[*v1alpha1.WebApp](factory.NewScope(t.Context()), webAppResource, shared.Options{})
 				} else {

@@ -22,14 +22,14 @@ func newBaseline(runs []*result, steps int, ignore compare.IgnoreList) (*baselin
 	if len(b.writes) == 0 {
 		return nil, first.errorWithTrace("the controller did not write anything in any step")
 	}
-	outcomes := make([][]compare.Outcome, len(runs))
+	observations := make([][]compare.Observation, len(runs))
 	for i, r := range runs {
 		for step := range steps {
-			outcomes[i] = append(outcomes[i], r.outcomes[step])
+			observations[i] = append(observations[i], r.observations[step])
 		}
 	}
 	var err error
-	if b.Baseline, err = compare.NewBaseline(outcomes, ignore); err != nil {
+	if b.Baseline, err = compare.NewBaseline(observations, ignore); err != nil {
 		// The error contains names but no values, so it needs no redaction.
 		return nil, first.errorWithTrace(err.Error())
 	}

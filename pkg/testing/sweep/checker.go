@@ -20,18 +20,18 @@ type checker struct {
 	beforeStep Objects // the objects after the last step that was checked
 	// beforeRestart holds the state from just before an idle controller was restarted. It is reset
 	// to nil when the step is checked.
-	beforeRestart compare.State
+	beforeRestart compare.FieldValues
 	// skipped is set once a step was executed before the previous step was complete.
 	skipped *compare.SkippedStep
 }
 
 // currentState returns the current fields of the tracked objects, normalized so that they can be
 // compared between runs.
-func (c *checker) currentState() compare.State {
+func (c *checker) currentState() compare.FieldValues {
 	snapshot := compare.Snapshot{
 		Objects: c.recorder.history().latest(), BeforeStep: c.beforeStep, WritesStatus: c.requests.snapshot().objectsWithStatusWrites(),
 	}
-	return compare.NewState(snapshot, c.normalizer, c.ignore)
+	return compare.NewFieldValues(snapshot, c.normalizer, c.ignore)
 }
 
 // comparison holds the differences between the current objects and the baseline (the objects in the
@@ -46,7 +46,7 @@ type comparison struct {
 
 // compareWithBaseline compares got with the state that the runs without faults had after the given
 // step. It returns the zero value if there is no baseline to compare with.
-func (c *checker) compareWithBaseline(step int, got compare.State) (diff comparison) {
+func (c *checker) compareWithBaseline(step int, got compare.FieldValues) (diff comparison) {
 	if c.baseline == nil {
 		return comparison{}
 	}
@@ -66,7 +66,7 @@ func (c *checker) compareWithBaseline(step int, got compare.State) (diff compari
 // resulting state and any problems in c.result. The step is finished when the state is as expected
 // and the cluster has been idle for at least the duration idle.
 func (c *checker) checkStep(step int, idle time.Duration) error {
-	var state compare.State
+	var state compare.FieldValues
 	var latest comparison
 	var unmet []compare.Finding
 	isComplete, err := c.activity.waitFor(c.ctx, func() (_ bool, err error) {
@@ -97,10 +97,10 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 	}
 
 	history, requests := c.recorder.history(), c.requests.snapshot()
-	outcome := compare.Outcome{State: state, Counts: requests.counts(history)}
+	observation := compare.Observation{State: state, Counts: requests.counts(history)}
 	findings := c.checkInvariant(history)
 	if c.baseline != nil {
-		tooOften, ignored := c.ignore.Filter(c.baseline.CompareCounts(step, outcome.Counts))
+		tooOften, ignored := c.ignore.Filter(c.baseline.CompareCounts(step, observation.Counts))
 		findings, latest.ignored = append(findings, tooOften...), append(latest.ignored, ignored...)
 	}
 	findings = slices.Concat(findings, latest.findings, unmet)
@@ -109,7 +109,7 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 	}
 
 	c.beforeStep, c.beforeRestart = history.latest(), nil
-	c.result.outcomes[step], c.result.lastStep = outcome, step
+	c.result.observations[step], c.result.lastStep = observation, step
 	c.result.findings = append(c.result.findings, findings...)
 	c.result.ignored = append(c.result.ignored, latest.ignored...)
 	c.result.causedBySkip = append(c.result.causedBySkip, latest.causedBySkip...)

@@ -13,7 +13,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
 )
 
-// instance is a running Controller, from its start until its simulated crash. Each instance reaches
+// instance is a running controller, from its start until its simulated crash. Each instance reaches
 // the API server through its own proxy. The proxy is closed after the crash, so that leaked
 // goroutines cannot send more requests.
 type instance struct {
@@ -30,7 +30,7 @@ type interceptFunc func(i *instance, r *http.Request, next http.RoundTripper) (*
 // startInstance runs the controller in a new goroutine and passes all of its requests through
 // intercept. If the controller returns without being stopped, onExit is called, and the controller
 // is restarted after a second.
-func startInstance(ctx context.Context, server *rest.Config, controller Controller, intercept interceptFunc,
+func startInstance(ctx context.Context, server *rest.Config, controller RunFunc, intercept interceptFunc,
 	onExit func(error)) (*instance, error) {
 	i := &instance{done: make(chan struct{})}
 	i.ctx, i.crash = context.WithCancel(ctx)
@@ -64,7 +64,7 @@ func startInstance(ctx context.Context, server *rest.Config, controller Controll
 
 // call runs the controller and returns its error. If the controller panics, call recovers and
 // returns the panic as an error.
-func call(ctx context.Context, controller Controller, config *rest.Config) (err error) {
+func call(ctx context.Context, controller RunFunc, config *rest.Config) (err error) {
 	// Stop any goroutines that the controller leaves running when it returns.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -76,7 +76,7 @@ func call(ctx context.Context, controller Controller, config *rest.Config) (err 
 	return controller(ctx, config)
 }
 
-// stop simulates a crash and waits until the Controller function returns. It returns an error if
+// stop simulates a crash and waits until the RunFunc returns. It returns an error if
 // that takes longer than a minute. It is safe to call stop more than once.
 func (i *instance) stop() error {
 	i.crash()

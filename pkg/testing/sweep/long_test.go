@@ -58,7 +58,7 @@ func TestSkippedStepIsNoFinding(t *testing.T) {
 }
 
 // mutant returns a controller that writes the correct children, until one of its writes has failed.
-func mutant(m mutation) sweep.Controller {
+func mutant(m mutation) sweep.RunFunc {
 	return func(ctx context.Context, config *rest.Config) error {
 		client, random, active := dynamic.NewForConfigOrDie(config), rand.Text(), mutation{}
 		return toyOf(func(c *toy, _ *corev1.ConfigMap) error {
@@ -101,7 +101,7 @@ func TestUpgradesThatGoWrong(t *testing.T) {
 	previous, remaining := widgetCRD(t, "v1", "size"), sweep.Step{Patch: widget("size: 2")}
 	for name, test := range map[string]struct {
 		crds []string
-		next sweep.Controller
+		next sweep.RunFunc
 		step sweep.Step
 		want string
 	}{
@@ -148,7 +148,7 @@ func TestUpgradesThatGoWrong(t *testing.T) {
 // Deployment outside the namespace of the run.
 func TestReportOfALargeUpgrade(t *testing.T) {
 	needFullControlPlane(t)
-	operator := func(version int) sweep.Controller {
+	operator := func(version int) sweep.RunFunc {
 		return toyOf(func(c *toy, spec *corev1.ConfigMap) error {
 			klog.FromContext(c.ctx).Info("Reconciling")
 			pod, labels := corev1ac.PodSpec(), map[string]string{"app": "web"}

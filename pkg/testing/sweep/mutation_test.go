@@ -202,7 +202,7 @@ func (m mutation) render(namespace, random string) (objects []*unstructured.Unst
 
 // TestMutantsOnAControlPlane tests the same mutations in real sweeps.
 func TestEachMutationIsFoundOrListed(t *testing.T) {
-	stateOf := func(m mutation) compare.State {
+	stateOf := func(m mutation) compare.FieldValues {
 		namespace := "sweep-" + strings.ToLower(rand.Text()[:7])
 		objects, err := m.render(namespace, rand.Text())
 		if err != nil {
@@ -213,11 +213,11 @@ func TestEachMutationIsFoundOrListed(t *testing.T) {
 			o.SetUID(uuid.NewUUID())
 			normalizer.AddObject(o)
 		}
-		return compare.NewState(compare.Snapshot{Objects: objects}, normalizer, nil)
+		return compare.NewFieldValues(compare.Snapshot{Objects: objects}, normalizer, nil)
 	}
-	var runs [][]compare.Outcome
+	var runs [][]compare.Observation
 	for range 3 {
-		runs = append(runs, []compare.Outcome{{State: stateOf(mutation{})}})
+		runs = append(runs, []compare.Observation{{State: stateOf(mutation{})}})
 	}
 	baseline, err := compare.NewBaseline(runs, nil)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/testing/internal/kubeconfig"
 )
 
-// runInfo describes a run to its controller. The context of every Controller holds a runInfo.
+// runInfo describes a run to its controller. The context of every RunFunc holds a runInfo.
 type runInfo struct {
 	namespace string
 	log       io.Writer
@@ -55,7 +55,7 @@ type Program struct {
 var kubeconfigVariable = regexp.MustCompile(`\$KUBECONFIG\b`)
 
 // Run starts the process and waits for it to exit. When ctx is canceled, Run kills the process and
-// its children. Run can be used as a [Controller], and works only with a context that the sweep
+// its children. Run can be used as a [RunFunc], and works only with a context that the sweep
 // passed to it.
 func (p Program) Run(ctx context.Context, config *rest.Config) error {
 	if len(p.Command) == 0 {

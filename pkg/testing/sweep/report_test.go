@@ -222,7 +222,7 @@ func TestCountsCanBeIgnoredAlone(t *testing.T) {
 
 func TestPortsAreTheSameWithinARun(t *testing.T) {
 	t.Parallel()
-	annotateWithPort := func(key string) sweep.Controller {
+	annotateWithPort := func(key string) sweep.RunFunc {
 		return toyOf(func(c *toy, spec *corev1.ConfigMap) error {
 			return c.annotate(spec, key, sweep.Expand(c.ctx, "$PORT1"))
 		})

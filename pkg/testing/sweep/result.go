@@ -18,8 +18,8 @@ type result struct {
 	// delayedNothing is true if the fault delayed the watch of a resource that did not change.
 	delayedNothing bool
 
-	// outcomes maps the index of each checked step to its outcome.
-	outcomes map[int]compare.Outcome
+	// observations maps the index of each checked step to its observation.
+	observations map[int]compare.Observation
 	// lastStep is the index of the last step that was started. A run stops after the first step
 	// that has findings.
 	lastStep int
@@ -55,13 +55,13 @@ func (r *result) isNondeterministic() bool {
 
 // statesAfterSkip returns the state of the objects after each checked step, keyed by step index. It
 // returns nil unless the fault made the controller skip the step in which the fault started.
-func (r *result) statesAfterSkip() map[int]compare.State {
-	if _, wasChecked := r.outcomes[r.fault.step]; wasChecked {
+func (r *result) statesAfterSkip() map[int]compare.FieldValues {
+	if _, wasChecked := r.observations[r.fault.step]; wasChecked {
 		return nil
 	}
-	states := map[int]compare.State{}
-	for step, outcome := range r.outcomes {
-		states[step] = outcome.State
+	states := map[int]compare.FieldValues{}
+	for step, observation := range r.observations {
+		states[step] = observation.State
 	}
 	return states
 }

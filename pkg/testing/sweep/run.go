@@ -141,7 +141,7 @@ func (e controllerError) Error() string { return "the controller " + string(e) }
 
 // startController starts the given controller and waits until it has listed or watched its
 // resources. It returns a controllerError if the controller lists nothing.
-func (r *run) startController(controller Controller) (err error) {
+func (r *run) startController(controller RunFunc) (err error) {
 	r.activity.noteChange()
 	r.controller, err = startInstance(r.ctx, r.scope.cluster.config, controller, r.interceptor.intercept, r.onExit)
 	if err != nil {

@@ -26,7 +26,7 @@ type runner struct {
 // execute sets up a run with the fault f, calls body, and then deletes the objects that the run
 // created. It returns an error only if the run could not be completed.
 func (r *runner) execute(ctx context.Context, f fault, body func(*checker) error) (*result, error) {
-	res := &result{fault: f, outcomes: map[int]compare.Outcome{}}
+	res := &result{fault: f, observations: map[int]compare.Observation{}}
 	c := &checker{run: newRun(ctx, r.scenario, r.ignore, r.cluster, f), result: res, baseline: r.baseline}
 	err := c.prepareAndRun(func() error { return body(c) })
 	res.wasInjected = c.injector.is(injected)

@@ -38,7 +38,7 @@ func runSteps(c *checker, first, end int) error {
 // runWithFault runs all steps of the scenario, and injects the run's fault during one of the steps.
 // afterSkip holds the states from another run, in which the controller skipped that step entirely.
 // It is nil if there is no such run, or if this run is the one that skips the step.
-func runWithFault(c *checker, afterSkip map[int]compare.State) error {
+func runWithFault(c *checker, afterSkip map[int]compare.FieldValues) error {
 	f := c.result.fault
 	c.listedAtStart = c.baseline.listedAtStart
 	if err := c.startController(c.scenario.Controller); err != nil {
@@ -109,7 +109,7 @@ func stopIfCrashed(c *checker, f fault) error {
 // endFault waits until the injected fault is due to end, and then resumes the delayed watches and
 // restarts a crashed controller. If the fault lasts through the next step, endFault executes that
 // step first.
-func endFault(c *checker, f fault, afterSkip map[int]compare.State) error {
+func endFault(c *checker, f fault, afterSkip map[int]compare.FieldValues) error {
 	if f.end != atOnce {
 		waitDuringFault(c, f)
 	}

@@ -21,7 +21,7 @@ import (
 // controller must handle. Only Controller and Steps are required.
 type Scenario struct {
 	// Controller runs the controller under test.
-	Controller Controller
+	Controller RunFunc
 	// Steps lists the changes that each run makes to the cluster, in order.
 	Steps []Step
 
@@ -71,7 +71,7 @@ type Scenario struct {
 
 	// Actor, if set, is a second controller that runs next to Controller and gets no faults. It
 	// simulates a component that the control plane lacks, such as a gateway or an external service.
-	Actor Controller
+	Actor RunFunc
 
 	// Settle is how long the cluster must be idle before a step is considered complete. A delayed
 	// watch stays delayed for one more second of idle time. The default is 2 seconds.
@@ -119,7 +119,7 @@ func (k KnownFailure) matches(run string) bool {
 // control plane, even if Scenario.ControlPlane is set, and the controller can write anywhere.
 type Upgrade struct {
 	// Previous runs the previous version of the controller. It is required.
-	Previous Controller
+	Previous RunFunc
 	// CRDs is used instead of Scenario.CRDs until the upgrade. By default, both versions use the
 	// same CRDs.
 	CRDs []string
@@ -128,7 +128,7 @@ type Upgrade struct {
 	AfterStep int
 }
 
-// Controller is a function that runs the controller under test until ctx is canceled. The sweep
+// RunFunc runs the controller under test until ctx is canceled. The sweep
 // cancels ctx to simulate a crash, and all requests of the controller fail from then on. The logger
 // in ctx writes to a log that the report can show.
 //
@@ -138,7 +138,7 @@ type Upgrade struct {
 // If the function returns early in a run with a fault, it is called again, just as the kubelet
 // restarts a container. A panic in a goroutine that the controller started terminates the whole
 // test binary. To avoid that, use a [Program].
-type Controller func(ctx context.Context, config *rest.Config) error
+type RunFunc func(ctx context.Context, config *rest.Config) error
 
 func (s Scenario) validate() error {
 	switch {

@@ -325,7 +325,7 @@ func (s *sweep) selectFaults() ([]fault, error) {
 // executeFault runs the scenario with the fault f and returns the result. If the run differs from
 // the baseline before the fault is injected, the fault was not tested. In that case executeFault
 // retries, for up to three attempts in total. afterSkip is passed to runWithFault.
-func (s *sweep) executeFault(ctx context.Context, runner *runner, f fault, afterSkip map[int]compare.State) (res *result, err error) {
+func (s *sweep) executeFault(ctx context.Context, runner *runner, f fault, afterSkip map[int]compare.FieldValues) (res *result, err error) {
 	for range 3 {
 		res, err = runner.execute(ctx, f, func(c *checker) error { return runWithFault(c, afterSkip) })
 		if err != nil || !res.isNondeterministic() {

@@ -72,7 +72,7 @@ func expect(t *testing.T, report *sweep.Report, err error, want ...string) (got 
 var works = toyOf(func(c *toy, _ *corev1.ConfigMap) error { return c.ensureSecret(named("copy")) })
 
 // toyOf returns a controller that has no state of its own.
-func toyOf(reconcile func(*toy, *corev1.ConfigMap) error) sweep.Controller {
+func toyOf(reconcile func(*toy, *corev1.ConfigMap) error) sweep.RunFunc {
 	return newToy(func(c *toy) reconcileFunc { return func(spec *corev1.ConfigMap) error { return reconcile(c, spec) } })
 }
 

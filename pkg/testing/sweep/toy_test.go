@@ -36,7 +36,7 @@ type reconcileFunc func(spec *corev1.ConfigMap) error
 
 // newToy returns a controller that calls setUp each time it starts. The function that setUp returns
 // is called only while the owner exists.
-func newToy(setUp func(*toy) reconcileFunc) sweep.Controller {
+func newToy(setUp func(*toy) reconcileFunc) sweep.RunFunc {
 	return func(ctx context.Context, config *rest.Config) error {
 		kube, namespace := kubernetes.NewForConfigOrDie(config), sweep.Namespace(ctx)
 		backoff := workqueue.NewTypedItemExponentialFailureRateLimiter[string](5*time.Millisecond, time.Second)

@@ -22,7 +22,7 @@ import (
 // version returns one version of a controller, which labels its Secret with that version. A buggy
 // version replaces the password that another version has written. It also puts its version into the
 // pod template, but only after a wait that is longer than the scenario's Settle.
-func version(number int, isBuggy bool) sweep.Controller {
+func version(number int, isBuggy bool) sweep.RunFunc {
 	label := fmt.Sprint("v", number)
 	return newToy(func(c *toy) reconcileFunc {
 		const wait = 4 * time.Second

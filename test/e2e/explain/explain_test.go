@@ -90,7 +90,7 @@ const (
 
 // debugHandlerWith is the debug handler of a WebApp controller that has only this informer.
 func debugHandlerWith(f *e2e.Fixture, i *informer.Informer) http.Handler {
-	c := explain.Controller{Resource: i.Resource(), Queue: f.Controllers.Apps.Queue, Informers: []*informer.Informer{i}}
+	c := explain.Target{Resource: i.Resource(), Queue: f.Controllers.Apps.Queue, Informers: []*informer.Informer{i}}
 	return explainHandler(f, nil, c)
 }
 

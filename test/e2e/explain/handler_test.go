@@ -15,7 +15,7 @@ func debugHandler(f *e2e.Fixture) http.Handler {
 	return explainHandler(f, nil, f.Controllers.Apps, f.Controllers.Routes)
 }
 
-func explainHandler(f *e2e.Fixture, leader *leaderelection.LeaderElector, controllers ...explain.Controller) http.Handler {
+func explainHandler(f *e2e.Fixture, leader *leaderelection.LeaderElector, controllers ...explain.Target) http.Handler {
 	f.Helper()
 	handler, err := explain.NewHandler(f.ControlPlane.Config(), leader, nil)
 	f.Must(err)

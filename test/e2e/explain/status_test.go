@@ -36,7 +36,7 @@ func TestExplainOfANode(t *testing.T) {
 	queue := controller.NewQueue("node", controller.Options{})
 	defer queue.ShutDown()
 	server := httptest.NewServer(explainHandler(f, nil,
-		explain.Controller{Resource: nodes.Resource(), Queue: queue, Informers: []*informer.Informer{nodes},
+		explain.Target{Resource: nodes.Resource(), Queue: queue, Informers: []*informer.Informer{nodes},
 			NeedsReconcile: func(metav1.Object) (bool, time.Time) { return false, time.Now() }}))
 	defer server.Close()
 	explanation := server.URL + "/debug/explain?key=" + f.Namespace

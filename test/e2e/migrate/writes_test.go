@@ -136,7 +136,7 @@ func TestGeneratedListerReadsTheWritesOfItsOwnClusterAndNamespace(t *testing.T) 
 
 // countingOperator gives each Foo a ConfigMap for each replica. It creates them with generateName, one in each reconcile, and counts
 // them in its cache.
-func countingOperator(readsItsWrites bool) sweep.Controller {
+func countingOperator(readsItsWrites bool) sweep.RunFunc {
 	return func(ctx context.Context, config *rest.Config) error {
 		manager, err := newManager(config, sweep.Namespace(ctx), readsItsWrites)
 		if err != nil {

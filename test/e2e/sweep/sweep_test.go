@@ -117,7 +117,7 @@ func newSweep(t *testing.T) sweep.Scenario {
 }
 
 // run returns a Controller that runs the given build of cmd/controller.
-func run(binary string) sweep.Controller {
+func run(binary string) sweep.RunFunc {
 	return sweep.Program{Command: []string{
 		binary, "--namespaces=$NAMESPACE", "--leader-election-namespace=$NAMESPACE", "--tls-secrets",
 		"--default-gateway=$NAMESPACE/public", "--health-probe-bind-address=", "--metrics-bind-address=", "--debug-bind-address=",

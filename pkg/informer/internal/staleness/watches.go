@@ -47,7 +47,7 @@ func (t *Tracker) RecordUnwatchable(ctx context.Context) {
 	defer t.mu.Unlock()
 	t.requestErr = nil
 	t.logRecovery(ctx)
-	t.recordWorkingWatch(ctx, watchpolicy.State{})
+	t.recordWorkingWatch(ctx, watchpolicy.History{})
 }
 
 // RecordEvent records that a watch delivered an event or a bookmark.
@@ -58,10 +58,10 @@ func (t *Tracker) RecordEvent(ctx context.Context) {
 	t.missedAt, t.lateBy = time.Time{}, 0
 }
 
-// recordWorkingWatch records that a watch has proven to work, which leaves the watch policy in the
-// given state. The caller must hold t.mu.
-func (t *Tracker) recordWorkingWatch(ctx context.Context, state watchpolicy.State) {
-	t.watches, t.lastActivity = state, time.Now()
+// recordWorkingWatch records that a watch has proven to work, which leaves the watch policy with
+// the given history. The caller must hold t.mu.
+func (t *Tracker) recordWorkingWatch(ctx context.Context, history watchpolicy.History) {
+	t.watches, t.lastActivity = history, time.Now()
 	if failedFor, shouldLog := t.watchLog.Success(); shouldLog {
 		klog.FromContext(ctx).Info("Watches work again", "failedFor", failedFor)
 	}

@@ -38,8 +38,8 @@ const (
 	failuresBeforeRelist = 3
 )
 
-// State holds all that the policy remembers. The zero value describes a healthy informer.
-type State struct {
+// History holds all that the policy remembers. The zero value describes a healthy informer.
+type History struct {
 	// Failures is the number of watches in a row that have failed.
 	Failures int
 	// Delay is how late the latest complete watch has ended. See Result.IsComplete.
@@ -60,13 +60,13 @@ type Plan struct {
 }
 
 // Next returns the plan for the next watch. idleTimeout is the idle timeout of a regular watch.
-func (s State) Next(idleTimeout time.Duration) Plan {
-	if s.Failures == 0 {
+func (h History) Next(idleTimeout time.Duration) Plan {
+	if h.Failures == 0 {
 		idleTimeout = max(idleTimeout, testDuration) // a Reflector relists after a very short watch
-		allowance := min(2*s.Delay, maxTestTimeout)
+		allowance := min(2*h.Delay, maxTestTimeout)
 		return Plan{Duration: regularDuration, FirstEventTimeout: idleTimeout + allowance, IdleTimeout: idleTimeout}
 	}
-	timeout := TestTimeout(s.Failures-1, s.Delay)
+	timeout := TestTimeout(h.Failures-1, h.Delay)
 	return Plan{IsTest: true, Duration: testDuration, FirstEventTimeout: timeout, IdleTimeout: timeout}
 }
 
@@ -79,7 +79,7 @@ func TestTimeout(failedTests int, delay time.Duration) time.Duration {
 
 // NeedsRelist reports whether watches have failed so often that the informer must relist before the
 // next watch, and report its cache as stale.
-func (s State) NeedsRelist() bool { return s.Failures >= failuresBeforeRelist }
+func (h History) NeedsRelist() bool { return h.Failures >= failuresBeforeRelist }
 
 // End says what has ended a watch.
 type End int
@@ -109,18 +109,18 @@ type Result struct {
 func (r Result) IsComplete() bool { return r.End == Closed && r.Lasted >= r.Planned-tolerance }
 
 // AfterEvent returns the state after a watch has delivered an event or a bookmark.
-func (s State) AfterEvent() State { return State{Delay: s.Delay} }
+func (h History) AfterEvent() History { return History{Delay: h.Delay} }
 
 // After returns the state after a watch has ended.
-func (s State) After(r Result) State {
+func (h History) After(r Result) History {
 	switch {
 	case r.IsComplete():
-		return State{Delay: max(r.Lasted-r.Planned, 0).Truncate(tolerance)}
+		return History{Delay: max(r.Lasted-r.Planned, 0).Truncate(tolerance)}
 	case r.End != TimedOut && r.HasDelivered:
-		return s.AfterEvent()
+		return h.AfterEvent()
 	case r.End == ErrorEvent && r.Lasted >= testDuration-tolerance:
 		// An error is an event too. Only a watch that fails at once counts as a failure.
-		return s.AfterEvent()
+		return h.AfterEvent()
 	}
-	return State{Failures: s.Failures + 1, Delay: s.Delay}
+	return History{Failures: h.Failures + 1, Delay: h.Delay}
 }

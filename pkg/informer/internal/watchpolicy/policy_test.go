@@ -40,18 +40,18 @@ func TestPlanAfterEarlierWatches(t *testing.T) {
 		{"an immediate error is a failure", []Result{{End: ErrorEvent, Planned: hour}}, test(10 * s), false},
 		{"a later error is no failure", []Result{{End: ErrorEvent, Planned: hour, Lasted: 90 * s}}, regular(65 * s), false},
 	} {
-		var state State
+		var history History
 		for _, r := range c.earlier {
-			state = state.After(r)
+			history = history.After(r)
 		}
-		if got := state.Next(DefaultIdleTimeout); got != c.want || state.NeedsRelist() != c.wantRelist {
-			t.Errorf("%s: got %+v and a relist: %t, want %+v and %t", c.reason, got, state.NeedsRelist(), c.want, c.wantRelist)
+		if got := history.Next(DefaultIdleTimeout); got != c.want || history.NeedsRelist() != c.wantRelist {
+			t.Errorf("%s: got %+v and a relist: %t, want %+v and %t", c.reason, got, history.NeedsRelist(), c.want, c.wantRelist)
 		}
 	}
 }
 
 func TestIdleTimeoutHasAMinimum(t *testing.T) {
-	if got := (State{}).Next(time.Millisecond); got.FirstEventTimeout != 3*time.Second || got.IdleTimeout != 3*time.Second {
+	if got := (History{}).Next(time.Millisecond); got.FirstEventTimeout != 3*time.Second || got.IdleTimeout != 3*time.Second {
 		t.Errorf("got %+v for an idle timeout of 1ms, want timeouts of 3s", got)
 	}
 }

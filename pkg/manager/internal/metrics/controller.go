@@ -15,9 +15,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
-// Controller holds the metrics that one controller records while it runs. It is safe for concurrent
+// Recorder holds the metrics that one controller records while it runs. It is safe for concurrent
 // use.
-type Controller struct {
+type Recorder struct {
 	// Each controller uses a separate registry, so that its series disappear when the controller is
 	// removed.
 	registry *prometheus.Registry
@@ -30,12 +30,12 @@ type Controller struct {
 	stalled     *prometheus.GaugeVec
 }
 
-// NewController returns the metrics for a controller. name is the value of their "controller"
+// NewRecorder returns the metrics for a controller. name is the value of their "controller"
 // label.
-func NewController(name string) *Controller {
+func NewRecorder(name string) *Recorder {
 	registry := prometheus.NewRegistry()
 	factory, labels := promauto.With(registry), prometheus.Labels{"controller": name}
-	return &Controller{
+	return &Recorder{
 		registry: registry,
 		reconcileDuration: factory.NewHistogramVec(prometheus.HistogramOpts{
 			Name:        "steadwatch_reconcile_duration_seconds",
@@ -63,28 +63,28 @@ func NewController(name string) *Controller {
 }
 
 // Collect sends the current values of the controller's metrics to samples.
-func (c *Controller) Collect(samples chan<- prometheus.Metric) { c.registry.Collect(samples) }
+func (r *Recorder) Collect(samples chan<- prometheus.Metric) { r.registry.Collect(samples) }
 
 // SetStalled sets the number of objects whose changes are stuck at the given stage.
-func (c *Controller) SetStalled(stage string, count int) {
-	c.stalled.WithLabelValues(stage).Set(float64(count))
+func (r *Recorder) SetStalled(stage string, count int) {
+	r.stalled.WithLabelValues(stage).Set(float64(count))
 }
 
 // recordReconcile records how long a reconcile took and how long its key waited in the queue.
-func (c *Controller) recordReconcile(outcome controller.Outcome) {
-	c.reconcileDuration.WithLabelValues(outcome.Label()).Observe(outcome.Duration.Seconds())
-	c.queueDuration.WithLabelValues(outcome.Priority.String()).Observe(outcome.QueueDuration.Seconds())
+func (r *Recorder) recordReconcile(outcome controller.Outcome) {
+	r.reconcileDuration.WithLabelValues(outcome.Label()).Observe(outcome.Duration.Seconds())
+	r.queueDuration.WithLabelValues(outcome.Priority.String()).Observe(outcome.QueueDuration.Seconds())
 }
 
 // Instrument returns a copy of o that makes a queue record its metrics in c. If o.MetricsProvider
 // is set, it is kept. If o.OnReconcile is set, it is still called.
-func (c *Controller) Instrument(o controller.Options) controller.Options {
+func (r *Recorder) Instrument(o controller.Options) controller.Options {
 	if o.MetricsProvider == nil {
-		o.MetricsProvider = workqueueProvider{promauto.With(c.registry)}
+		o.MetricsProvider = workqueueProvider{promauto.With(r.registry)}
 	}
 	onReconcile := o.OnReconcile
 	o.OnReconcile = func(outcome controller.Outcome) {
-		c.recordReconcile(outcome)
+		r.recordReconcile(outcome)
 		if onReconcile != nil {
 			onReconcile(outcome)
 		}
@@ -95,7 +95,7 @@ func (c *Controller) Instrument(o controller.Options) controller.Options {
 // ConvergenceHandler returns an event handler that measures how long objects take to become Ready.
 // The measurement starts when a watch delivers a new object or a changed spec. Add the handler to
 // the informer for the kind that the controller reconciles.
-func (c *Controller) ConvergenceHandler(isPausable bool) cache.ResourceEventHandler {
+func (r *Recorder) ConvergenceHandler(isPausable bool) cache.ResourceEventHandler {
 	// changedAt maps a cache.ObjectName to the time.Time of the object's last spec change. It is a
 	// sync.Map, because the informers of several namespaces call the handler concurrently.
 	var changedAt sync.Map
@@ -118,7 +118,7 @@ func (c *Controller) ConvergenceHandler(isPausable bool) cache.ResourceEventHand
 			}
 			if since, found := changedAt.Load(key); found && isReady(o) {
 				changedAt.Delete(key)
-				c.convergence.WithLabelValues().Observe(time.Since(since.(time.Time)).Seconds())
+				r.convergence.WithLabelValues().Observe(time.Since(since.(time.Time)).Seconds())
 			}
 		},
 		DeleteFunc: func(o any) {

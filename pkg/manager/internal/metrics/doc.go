@@ -12,7 +12,7 @@
 //	requests.go    requests to an API server
 //
 // You do not need to register a metric that you add to an existing Collect function or to
-// NewController. Test the metric in the manager's metrics_test.go, and list it in
+// NewRecorder. Test the metric in the manager's metrics_test.go, and list it in
 // docs/reference/operate.md.
 //
 // # Limits

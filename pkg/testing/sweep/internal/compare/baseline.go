@@ -11,29 +11,29 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// Outcome holds the result of one step of a scenario: the state of the objects, and counts of the
-// controller's actions.
-type Outcome struct {
-	State State
+// Observation holds the result of one step of a scenario: the state of the objects, and counts of
+// the controller's actions.
+type Observation struct {
+	State FieldValues
 	// Counts records how often the controller created, deleted or rolled out each object since the
 	// start of the run. The Path of each key is Creations, Deletions or Rollouts.
 	Counts map[Field]int
 }
 
-// Baseline holds the expected outcome of each step, which is learned from the runs without faults.
+// Baseline holds the expected result of each step, which is learned from the runs without faults.
 // It is immutable and therefore safe for concurrent use.
 type Baseline struct {
-	steps []Outcome // the states of the first run, and the highest counts of any run
+	steps []Observation // the states of the first run, and the highest counts of any run
 
 	varying     sets.Set[Field]          // fields whose values differ between runs
 	optional    sets.Set[Field]          // fields that are missing in some runs
 	varyingKeys map[Field]*regexp.Regexp // maps and lists whose keys differ between runs
 }
 
-// NewBaseline builds a Baseline from runs without faults. runs[i][j] is the outcome of step j in
-// run i. NewBaseline returns an error if an object exists in only some of the runs, unless the
+// NewBaseline builds a Baseline from runs without faults. runs[i][j] is the Observation of step j
+// in run i. NewBaseline returns an error if an object exists in only some of the runs, unless the
 // object is in the ignore list.
-func NewBaseline(runs [][]Outcome, ignore IgnoreList) (*Baseline, error) {
+func NewBaseline(runs [][]Observation, ignore IgnoreList) (*Baseline, error) {
 	b := &Baseline{varying: sets.New[Field](), optional: sets.New[Field](), varyingKeys: map[Field]*regexp.Regexp{}}
 	for step, first := range runs[0] {
 		counts := map[Field]int{}
@@ -45,7 +45,7 @@ func NewBaseline(runs [][]Outcome, ignore IgnoreList) (*Baseline, error) {
 				return nil, fmt.Errorf("after step %d: %w", step+1, err)
 			}
 		}
-		b.steps = append(b.steps, Outcome{first.State, counts})
+		b.steps = append(b.steps, Observation{first.State, counts})
 	}
 	return b, nil
 }
@@ -53,7 +53,7 @@ func NewBaseline(runs [][]Outcome, ignore IgnoreList) (*Baseline, error) {
 // learnDifferences compares the states of two runs without faults after the same step, and marks
 // the differing fields as varying. It returns an error if an object is missing from one state,
 // unless the object is in the ignore list.
-func (b *Baseline) learnDifferences(first, other State, ignore IgnoreList) error {
+func (b *Baseline) learnDifferences(first, other FieldValues, ignore IgnoreList) error {
 	var onlyInFirst, onlyInOther []Field
 	for _, f := range differingFields(first, other) {
 		if f.Path == "" && !ignore.Matches(f) {
@@ -144,7 +144,7 @@ func (b *Baseline) Fields() []Field {
 // CompareState returns the differences between got and the expected state after the given step. If
 // the value of a field varies between the runs without faults, CompareState only checks that the
 // field is present.
-func (b *Baseline) CompareState(step int, got State) (findings []Finding) {
+func (b *Baseline) CompareState(step int, got FieldValues) (findings []Finding) {
 	want := b.steps[step].State
 	for _, f := range differingFields(want, got) {
 		switch {
@@ -175,7 +175,7 @@ func (b *Baseline) CompareCounts(step int, got map[Field]int) (findings []Findin
 // CompareRestart returns a finding for each random value, such as a password, that changed when the
 // controller restarted. before and after are states from the same run. CompareState cannot detect
 // these changes, because it does not compare random values.
-func (b *Baseline) CompareRestart(before, after State) (findings []Finding) {
+func (b *Baseline) CompareRestart(before, after FieldValues) (findings []Finding) {
 	for _, f := range differingFields(before, after) {
 		if b.varying.Has(f) && !b.optional.Has(f) {
 			findings = append(findings, Finding{Kind: Failed, Field: f, Message: "changed when the controller restarted"})

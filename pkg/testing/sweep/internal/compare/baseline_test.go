@@ -120,12 +120,12 @@ func TestRecreatedPodKeepsItsGeneratedName(t *testing.T) {
 }
 
 func TestSecretWithTheNamespaceIsCompared(t *testing.T) {
-	stateOf := func(number int, user string) State {
+	stateOf := func(number int, user string) FieldValues {
 		r := newTestRun(t, number)
 		url := base64.StdEncoding.EncodeToString([]byte(user + "@db." + r.namespace))
 		return r.state("kind: Secret, metadata: {name: a}, data: {url: '" + url + "'}")
 	}
-	b, err := NewBaseline([][]Outcome{{{State: stateOf(1, "new")}}, {{State: stateOf(2, "new")}}}, nil)
+	b, err := NewBaseline([][]Observation{{{State: stateOf(1, "new")}}, {{State: stateOf(2, "new")}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestRandomFieldsAreListedAndMustSurviveARestart(t *testing.T) {
 }
 
 func TestBaselineRunsMustHaveTheSameObjects(t *testing.T) {
-	runs := [][]Outcome{{{State: newTestRun(t, 1).state(foo("spec: {}"))}}, {{State: State{}}}}
+	runs := [][]Observation{{{State: newTestRun(t, 1).state(foo("spec: {}"))}}, {{State: FieldValues{}}}}
 	ignore, _ := ParseIgnoreList([]string{"Foo/a"})
 
 	_, err := NewBaseline(runs, nil)
@@ -164,7 +164,7 @@ func TestBaselineRunsMustHaveTheSameObjects(t *testing.T) {
 
 func TestCompareCounts(t *testing.T) {
 	created, deleted := Field{"Secret/a", Creations}, Field{"Secret/a", Deletions}
-	b, err := NewBaseline([][]Outcome{{{Counts: map[Field]int{created: 1}}}, {{Counts: map[Field]int{created: 2}}}}, nil)
+	b, err := NewBaseline([][]Observation{{{Counts: map[Field]int{created: 1}}}, {{Counts: map[Field]int{created: 2}}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func TestFilterSkippedStep(t *testing.T) {
 	} {
 		baseline, skipped := baselineOf(t, test.baseline...), SkippedStep{}
 		if test.missed != nil {
-			skipped.States = map[int]State{0: newTestRun(t, 4).state(test.missed...)}
+			skipped.States = map[int]FieldValues{0: newTestRun(t, 4).state(test.missed...)}
 		}
 		findings := baseline.CompareState(0, newTestRun(t, 5).state(test.got...))
 

@@ -55,17 +55,17 @@ func (r testRun) objects(manifests ...string) (objects []*unstructured.Unstructu
 }
 
 // state returns the state of objects. The controller writes the status of Foo/a only.
-func (r testRun) state(manifests ...string) State {
+func (r testRun) state(manifests ...string) FieldValues {
 	r.Helper()
-	return NewState(Snapshot{Objects: r.objects(manifests...), WritesStatus: map[string]bool{"Foo/a": true}}, r.Normalizer, nil)
+	return NewFieldValues(Snapshot{Objects: r.objects(manifests...), WritesStatus: map[string]bool{"Foo/a": true}}, r.Normalizer, nil)
 }
 
 // baselineOf returns the baseline of three runs of one step, which all lead to the same manifests.
 func baselineOf(t *testing.T, manifests ...string) *Baseline {
 	t.Helper()
-	var runs [][]Outcome
+	var runs [][]Observation
 	for number := 1; number <= 3; number++ {
-		runs = append(runs, []Outcome{{State: newTestRun(t, number).state(manifests...)}})
+		runs = append(runs, []Observation{{State: newTestRun(t, number).state(manifests...)}})
 	}
 	b, err := NewBaseline(runs, nil)
 	if err != nil {

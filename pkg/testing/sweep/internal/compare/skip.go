@@ -18,7 +18,7 @@ type SkippedStep struct {
 	NextStepOrphans bool
 	// States maps each later step to its state in the run where the controller was down for the
 	// entire step. It is nil while that run itself is being checked.
-	States map[int]State
+	States map[int]FieldValues
 }
 
 // FilterSkippedStep removes the findings that are expected when the controller misses a step.

@@ -29,19 +29,20 @@ const (
 	Rollouts  = "(rollouts)"
 )
 
-// State maps each field of a set of objects to its normalized values.
+// FieldValues maps each field of a set of objects to its normalized values.
 //
 // A field can have several values, because objects with generated names share one normalized name,
 // such as "Pod/web-*". The list is sorted and holds one value per object. The Field with an empty
 // Path holds one empty string per object, so the length of that list is the number of objects.
-type State map[Field][]string
+type FieldValues map[Field][]string
 
-func (s State) add(f Field, value string) {
+func (s FieldValues) add(f Field, value string) {
 	position, _ := slices.BinarySearch(s[f], value)
 	s[f] = slices.Insert(s[f], position, value)
 }
 
-// Snapshot holds the objects that exist after one step of a scenario. It is the input of NewState.
+// Snapshot holds the objects that exist after one step of a scenario. It is the input of
+// NewFieldValues.
 type Snapshot struct {
 	Objects []*unstructured.Unstructured
 	// BeforeStep holds the objects as they were before the step. It is used to detect rollouts.
@@ -51,11 +52,11 @@ type Snapshot struct {
 	WritesStatus map[string]bool
 }
 
-// NewState flattens the objects of the snapshot into fields. It uses n to normalize the object
-// names and the field values. The State also records whether each pod template changed during the
-// step, apart from the fields in the ignore list.
-func NewState(snapshot Snapshot, n *Normalizer, ignore IgnoreList) State {
-	state := State{}
+// NewFieldValues flattens the objects of the snapshot into fields. It uses n to normalize the
+// object names and the field values. The result also records whether each pod template changed
+// during the step, apart from the fields in the ignore list.
+func NewFieldValues(snapshot Snapshot, n *Normalizer, ignore IgnoreList) FieldValues {
+	state := FieldValues{}
 	for _, o := range snapshot.Objects {
 		name := n.NameOf(o)
 		state.add(Field{Object: name}, "")
@@ -133,8 +134,8 @@ func ChangedPaths(before, after *unstructured.Unstructured) (paths []string) {
 
 // rawState returns the fields of o without normalizing them. Field.Object is empty in all keys of
 // the result.
-func rawState(o *unstructured.Unstructured) State {
-	state := State{}
+func rawState(o *unstructured.Unstructured) FieldValues {
+	state := FieldValues{}
 	for _, l := range flatten("", o.Object) {
 		state.add(Field{Path: l.path}, format(l.value, func(text string) string { return text }))
 	}
@@ -144,8 +145,8 @@ func rawState(o *unstructured.Unstructured) State {
 // differingFields returns the fields that differ between the states a and b, in sorted order. It
 // omits redundant differences. For example, if an object is missing, it returns only the object and
 // not each of its fields.
-func differingFields(a, b State) (fields []Field) {
-	all := State{}
+func differingFields(a, b FieldValues) (fields []Field) {
+	all := FieldValues{}
 	maps.Copy(all, a)
 	maps.Copy(all, b)
 	for f := range all {
@@ -181,7 +182,7 @@ func isReordered(a, b []string) bool {
 
 // hasGainedContent reports whether the field f is an empty map or list in before, and has entries
 // in after.
-func hasGainedContent(f Field, before, after State) bool {
+func hasGainedContent(f Field, before, after FieldValues) bool {
 	if len(after[f]) > 0 || !slices.Contains(before[f], emptyMap) && !slices.Contains(before[f], emptyList) {
 		return false
 	}

@@ -77,8 +77,8 @@ func disruptiveChanges(name string, before, after *unstructured.Unstructured, n 
 // normalizedChanges returns a finding for each field whose normalized value differs between before
 // and after.
 func normalizedChanges(before, after *unstructured.Unstructured, writesStatus map[string]bool, n *Normalizer) (changes []Finding) {
-	stateOf := func(o *unstructured.Unstructured) State {
-		return NewState(Snapshot{Objects: []*unstructured.Unstructured{o}, WritesStatus: writesStatus}, n, nil)
+	stateOf := func(o *unstructured.Unstructured) FieldValues {
+		return NewFieldValues(Snapshot{Objects: []*unstructured.Unstructured{o}, WritesStatus: writesStatus}, n, nil)
 	}
 	want, got := stateOf(before), stateOf(after)
 	for _, f := range differingFields(want, got) {
