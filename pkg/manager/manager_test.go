@@ -89,7 +89,7 @@ func TestOptionsOfAControllerOverrideTheFlags(t *testing.T) {
 	}
 }
 
-func TestWatchIdleTimeoutIsForInformersWithoutTheirOwn(t *testing.T) {
+func TestWatchIdleTimeoutIsForAllInformers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newAPIServer()
 		var mu sync.Mutex
@@ -107,7 +107,7 @@ func TestWatchIdleTimeoutIsForInformersWithoutTheirOwn(t *testing.T) {
 		r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope,
 			_ *controller.Queue) (Controller, error) {
 			primary := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, shared.Options{Sharded: true})
-			shared.Namespaced[*corev1.ConfigMap](scope, configMaps, shared.Options{IdleTimeout: 15 * time.Second})
+			shared.Namespaced[*corev1.ConfigMap](scope, configMaps, shared.Options{})
 			return Controller{Primary: primary, Reconcile: succeed}, nil
 		})
 
@@ -116,7 +116,7 @@ func TestWatchIdleTimeoutIsForInformersWithoutTheirOwn(t *testing.T) {
 
 		mu.Lock()
 		defer mu.Unlock()
-		if diff := cmp.Diff(map[string]int{"webapps": 5, "configmaps": 15}, got); diff != "" {
+		if diff := cmp.Diff(map[string]int{"webapps": 5, "configmaps": 5}, got); diff != "" {
 			t.Errorf("seconds until the first test watch (-want +got):\n%s", diff)
 		}
 	})

@@ -56,7 +56,7 @@ type Options struct {
 	// another shard, their listers return NotFound for it.
 	Shard string
 
-	// WatchIdleTimeout is the default shared.Options.IdleTimeout for all informers. If it is set,
+	// WatchIdleTimeout is the informer.Options.IdleTimeout of all informers. If it is set,
 	// it must be at least 3 seconds. If it is 0, the informers use their built-in default.
 	WatchIdleTimeout time.Duration
 

@@ -1,7 +1,6 @@
 package shared
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -32,9 +31,7 @@ type Options struct {
 	Transform func(informer.Object)
 	Indexers  cache.Indexers
 
-	ResyncPeriod time.Duration
-	// IdleTimeout defaults to FactoryOptions.IdleTimeout.
-	IdleTimeout              time.Duration
+	ResyncPeriod             time.Duration
 	ConsistencyCheckInterval time.Duration
 }
 
@@ -56,7 +53,7 @@ func (o Options) inFactory(factory FactoryOptions) informer.Options {
 		NotifyUndecodable:        true,
 		Monitor:                  factory.Monitor,
 		ResyncPeriod:             o.ResyncPeriod,
-		IdleTimeout:              cmp.Or(o.IdleTimeout, factory.IdleTimeout),
+		IdleTimeout:              factory.IdleTimeout,
 		ConsistencyCheckInterval: o.ConsistencyCheckInterval,
 	}
 }

@@ -194,13 +194,10 @@ func newHistoryWriter(f *e2e.Fixture, of library, config *rest.Config, resource 
 	}
 	config.QPS = -1
 	if of == steadwatch {
-		factory := shared.NewFactory(config, shared.FactoryOptions{Namespaces: []string{f.Namespace}})
-		cached := shared.Namespaced[*sized](factory.NewScope(f.Context()), resource, shared.Options{
-			LabelSelector: historySelector,
-			// Short intervals, for many recoveries in a short time.
-			IdleTimeout:              6 * time.Second,
-			ConsistencyCheckInterval: 10 * time.Second,
-		})
+		// The intervals are short, for many recoveries in a short time.
+		factory := shared.NewFactory(config, shared.FactoryOptions{Namespaces: []string{f.Namespace}, IdleTimeout: 6 * time.Second})
+		cached := shared.Namespaced[*sized](factory.NewScope(f.Context()), resource,
+			shared.Options{LabelSelector: historySelector, ConsistencyCheckInterval: 10 * time.Second})
 		w.informer, config = cached.Informers()[0], factory.ClientConfig()
 		cached.AddEventHandler(handler)
 		factory.Start(f.Context())
