@@ -40,29 +40,6 @@
 // such key every 10 seconds, and that its reconciles take milliseconds. docs/reference/queue.md has
 // examples, and says what this order costs.
 //
-// # Reading order
-//
-// These four files follow an event from its handler to a worker:
-//
-//	handlers.go   maps an informer's event to keys and a priority, and describes the event
-//	queue.go      takes in the event, and adds each key to client-go's workqueue
-//	scheduler.go  holds the state of each key, and picks the next key (internal/fairqueue)
-//	worker.go     reconciles the key, and decides whether to requeue it
-//
-// Each of the other files answers one question:
-//
-//	trigger.go       Which reasons for a reconcile exist?
-//	outcome.go       How did a reconcile end?
-//	errors.go        What does its error mean?
-//	writes.go        What has it written?
-//	loop.go          Does it keep triggering itself? (internal/hotloop)
-//	ratelimiter.go   How long is the backoff?
-//	priority.go      Which priorities exist?
-//	entry.go         What is this key doing?
-//	statusupdate.go  Does this update change only the status?
-//	pause.go         Is this object paused?
-//	validate.go      Is the queue set up correctly?
-//
 // # Limits
 //
 //   - An event enqueues its key immediately, even during backoff. The exceptions are batched

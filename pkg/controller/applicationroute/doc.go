@@ -7,15 +7,7 @@
 //	c := applicationroute.New(gateway, client, scope, queue, events, applicationroute.Options{})
 //	return manager.Controller{Primary: c.Primary(), Pausable: true, Reconcile: c.Reconcile}, nil
 //
-// The package is also an example to read and copy. It has the same layout as package webapp:
-//
-//	controller.go    contains Reconcile, which calls the other steps in order
-//	informers.go     sets up the informers and their event handlers
-//	transform.go     trims objects before they are cached; service.go defines a trimmed Service
-//	dependencies.go  looks up the objects that a route refers to
-//	desired.go       computes the desired children in pure functions
-//	children.go      applies the children
-//	status.go        computes and writes the status; conditions.go reads the gateway's conditions
+// The package is also an example to read and copy. ARCHITECTURE.md describes its files.
 //
 // # Limits
 //

@@ -10,19 +10,6 @@
 //
 // docs/guides/migrate.md describes the migration step by step.
 //
-// # Files
-//
-// Neither a generated factory nor controller-runtime exposes the namespace and the selectors that
-// an informer must use. Two files determine them in different ways:
-//
-//	register.go      reads unexported fields of the generated factory
-//	informerfunc.go  starts a list request, cancels it before it is sent, and parses its URL
-//
-// The other files need no such settings:
-//
-//	dynamic.go  implements the dynamic and the metadata factory
-//	create.go   creates the informers
-//
 // # Limits
 //
 // Register works only with a factory that informer-gen generated. NewInformerFunc does not use

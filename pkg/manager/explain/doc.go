@@ -19,20 +19,6 @@
 // Error messages and condition messages can contain text that a tenant wrote. Such a message is
 // escaped, truncated and shown only as the cause. The advice is never copied from a message.
 //
-// # Reading order
-//
-//	handler.go   serves the endpoints
-//	select.go    finds the controllers that a request refers to
-//	view.go      gives access to one controller and its cached objects
-//	snapshot.go  copies the state of a controller's informers and queue
-//	live.go      compares a cached object with the API server
-//	pods.go      looks for problems in an object's pods
-//	diagnose.go  derives the verdict, the cause and the advice
-//	explain.go   builds the response of /debug/explain, with a line for each stage
-//	queue.go     builds the response of /debug/queue
-//	usage.go     adds up the worker time of each namespace and key
-//	pipeline.go  builds the response of /debug/pipeline, which page.html displays
-//
 // # Limits
 //
 //   - The endpoints have no authentication, so listen only on localhost.

@@ -4,11 +4,11 @@
 //
 // The following packages work with any controller, whether or not it is built on Steadwatch:
 //
-//   - [github.com/steadwatch/steadwatch/pkg/testing/sweep] runs a test scenario
-//     with injected faults, or with an upgrade of the controller.
-//   - [github.com/steadwatch/steadwatch/pkg/testing/controlplane] runs a real
-//     etcd and kube-apiserver.
-//   - [github.com/steadwatch/steadwatch/pkg/testing/faultproxy] delays, blocks
-//     and fails requests to an API server.
+//   - [github.com/steadwatch/steadwatch/pkg/testing/sweep] runs a test scenario with injected
+//     faults, or with an upgrade of the controller.
+//   - [github.com/steadwatch/steadwatch/pkg/testing/controlplane] runs a real etcd and
+//     kube-apiserver.
+//   - [github.com/steadwatch/steadwatch/pkg/testing/faultproxy] delays, blocks and fails requests
+//     to an API server.
 //   - [github.com/steadwatch/steadwatch/pkg/testing/poll] waits for a condition.
 package controllertest

@@ -26,51 +26,6 @@
 // any library or language. docs/reference/sweep.md lists the faults and explains what counts as
 // a finding. The method is based on Sieve (Sun et al., OSDI 2022).
 //
-// # Files
-//
-// The files form six layers.
-//
-// The scenario:
-//
-//	step.go, scenario.go, program.go   define the input of a sweep
-//
-// Observing:
-//
-//	cluster.go, request.go    access the API server, and confine a run to its namespace
-//	activity.go               waits until the cluster is idle
-//	recorder.go               stores every version of the objects
-//	trace.go, requestlog.go   store the controller's requests
-//	observer.go               determines what each request changes
-//
-// Injecting:
-//
-//	fault.go         lists the faults
-//	instance.go      runs the controller behind a proxy
-//	injector.go      injects one fault
-//	interceptor.go   passes the controller's requests to the observer and the injector
-//
-// Running:
-//
-//	executor.go   executes one step, and checks its Want and Gone
-//	run.go        creates the namespace, and starts and stops the controller
-//
-// Judging:
-//
-//	redact.go, result.go      hold the result of a run, without Secret data
-//	baseline.go               learns the expected behavior from the runs without faults
-//	checker.go                checks the state after a step
-//	runsteps.go, upgrade.go   check each step of a run with a fault or with an upgrade
-//	runner.go                 turns a run into its result
-//	verdict.go                decides whether a run passed, failed or tested nothing
-//
-// Reporting:
-//
-//	report.go   formats the results
-//	sweep.go    executes all runs, and returns the report
-//
-// The package internal/compare normalizes and compares the objects, and groups the findings. It
-// does no I/O.
-//
 // # Limits
 //
 // The sweep replaces only the Kubernetes cluster. If the controller calls other services, such as a

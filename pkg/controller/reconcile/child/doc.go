@@ -57,32 +57,6 @@
 // the finalizers subresource of the owners. It then also needs delete on the children, to adopt a
 // child or to update its owner reference.
 //
-// # Reading order
-//
-// Start with apply.go. The first files do not depend on a Set:
-//
-//	client.go         adapts generated and dynamic clients
-//	unstructured.go   normalizes a configuration
-//	metadata.go       reads and sets the annotations and the shard label of a child
-//	listindex.go      finds an item of a list in managedFields
-//	walk.go           visits the structs of a configuration and a live child side by side
-//	exclusive.go      lists the mutually exclusive fields, and finds them in a child
-//
-// The other files build up the Set:
-//
-//	set.go            declares the Owner and the Set
-//	trim.go           NewTrimmer drops the metadata that Apply does not read
-//	owner.go          sets the owner reference, detects a stale owner, and decides on adoption
-//	create.go         Set.Create creates a child
-//	failures.go       records failed writes, so that Prune does not delete their children
-//	prune.go          Set.List, Set.Prune and Set.Delete find and delete children
-//	fields.go         finds the fields that the Set owns, and those that it has lost
-//	drift.go          finds out who has changed those fields, and reports the revert
-//	contested.go      slows down the reverts of a field that another writer keeps changing
-//	dryrun.go         checks that a child is valid without the excluded fields
-//	reapply.go        removes the excluded fields
-//	apply.go          Set.Apply creates or updates a child
-//
 // # Limits
 //
 //   - Only a cluster-scoped owner can have cluster-scoped children, or children in other
