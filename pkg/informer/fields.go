@@ -24,13 +24,13 @@ func newMask(objectType reflect.Type, fields []string) (wire.Mask, error) {
 		return nil, nil
 	}
 	if !isBuiltIn(objectType) {
-		return nil, fmt.Errorf("Fields works only for the Go types of k8s.io/api, and not for %v: "+
+		return nil, fmt.Errorf("the option Fields works only for the Go types of k8s.io/api, and not for %v: "+
 			"use a Transform, or a slimmer Go type that has only the fields that you read", objectType)
 	}
 	mask := wire.Mask{}
 	for _, path := range slices.Concat(alwaysKept, fields) {
 		if err := mask.Add(objectType, path); err != nil {
-			return nil, fmt.Errorf("Fields: %w", err)
+			return nil, fmt.Errorf("invalid Fields: %w", err)
 		}
 	}
 	return mask, nil

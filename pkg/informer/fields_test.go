@@ -25,7 +25,7 @@ func TestInvalidFieldsAreRefused(t *testing.T) {
 		example    Object
 		path, want string
 	}{
-		{&corev1.Pod{}, "spec.nodename", `informer for pods: Fields: "spec.nodename": Pod.spec has no field "nodename": choose from activeD`},
+		{&corev1.Pod{}, "spec.nodename", `invalid Fields: "spec.nodename": Pod.spec has no field "nodename": choose from activeD`},
 		{&corev1.Pod{}, "spec.volumes.source", "emptyDir, ephemeral,"}, // these belong to an inlined struct
 		{&corev1.Pod{}, ".spec", `Pod has no field "": choose from apiVersion, kind, metadata, spec, status`},
 		{&corev1.Pod{}, "spec.containers[0].image", `Pod.spec has no field "containers[0]"`},

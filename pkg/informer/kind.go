@@ -60,6 +60,7 @@ func (c kindCheck) checkKind(kind string) error {
 	if len(c.kinds) == 0 || slices.Contains(c.kinds, served) {
 		return nil
 	}
-	return fmt.Errorf("the Go type %v has the kind %s in %v, but the resource %s serves the kind %s in %v: pass the resource of the Go type",
+	return fmt.Errorf("the Go type %v has the kind %s in %v, but the resource %s serves the kind %s in %v: "+
+		"pass the resource of the Go type",
 		c.objectType, c.kinds[0].Kind, c.kinds[0].GroupVersion(), c.resource.Resource, served.Kind, served.GroupVersion())
 }

@@ -45,9 +45,10 @@ func TestConstructorsRefuseAKnownResourceOfAnotherKind(t *testing.T) {
 func TestListOfAnotherKindIsNeverDelivered(t *testing.T) {
 	const want = "the Go type v1.ConfigMap has the kind ConfigMap in v1, but the resource widgets serves the kind Widget in " +
 		"example.com/v1: pass the resource of the Go type"
+	const rest = `"kind": "WidgetList", "metadata": {"resourceVersion": "1"}}`
 	for name, list := range map[string]string{
-		"the kind follows the items": `{"items": [` + widget("a", "1", 1, "{}") + `], "kind": "WidgetList", "metadata": {"resourceVersion": "1"}}`,
-		"an empty list":              `{"items": [], "kind": "WidgetList", "metadata": {"resourceVersion": "1"}}`,
+		"the kind follows the items": `{"items": [` + widget("a", "1", 1, "{}") + `], ` + rest,
+		"an empty list":              `{"items": [], ` + rest,
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, always(list))

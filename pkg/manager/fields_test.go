@@ -18,7 +18,8 @@ import (
 func TestPrimaryInformerMustCacheWhatTheManagerAndExplainRead(t *testing.T) {
 	scope := shared.NewFactory(&rest.Config{}, shared.FactoryOptions{}).NewScope(t.Context())
 	deployments := func(fields ...string) Primary {
-		return shared.Namespaced[*appsv1.Deployment](scope, appsv1.SchemeGroupVersion.WithResource("deployments"), shared.Options{Fields: fields})
+		resource := appsv1.SchemeGroupVersion.WithResource("deployments")
+		return shared.Namespaced[*appsv1.Deployment](scope, resource, shared.Options{Fields: fields})
 	}
 	withoutStatus := shared.Namespaced[*corev1.ConfigMap](scope, corev1.SchemeGroupVersion.WithResource("configmaps"),
 		shared.Options{Fields: []string{"data"}})

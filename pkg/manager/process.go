@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"strconv"
 
+	"github.com/go-logr/logr"
 	"k8s.io/klog/v2"
 )
 
@@ -72,7 +73,8 @@ func setUpLogging(format string, verbosity int) error {
 	case "text":
 	case "json":
 		level := slog.Level(-verbosity) // in slog, a lower level is more verbose
-		klog.SetSlogLogger(slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level})))
+		handler := slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level})
+		klog.SetLoggerWithOptions(logr.FromSlogHandler(handler), klog.ContextualLogger(true))
 	default:
 		return fmt.Errorf("--logging-format=%s: want text or json", format)
 	}

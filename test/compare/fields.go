@@ -118,7 +118,8 @@ func newFieldsContender(name string, config *rest.Config) cache.SharedIndexInfor
 	case "client-go":
 		return newClientGoPodInformer(config, keepPodFields)
 	case metadataOnly:
-		return must(informer.New[*metav1.PartialObjectMetadata](config, podResource, informer.Options{Transform: informer.StripManagedFields}))
+		o := informer.Options{Transform: informer.StripManagedFields}
+		return must(informer.New[*metav1.PartialObjectMetadata](config, podResource, o))
 	}
 	options := map[string]informer.Options{
 		ours:          {Fields: podFields},

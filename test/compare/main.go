@@ -84,8 +84,8 @@ func main() {
 // runParts runs the named parts of the comparison, or all of them if there are no names.
 func runParts(names []string) {
 	parts := map[string]func(){
-		"lifecycle": compareLifecycle, "job": compareJob, "growth": compareGrowth, "informer": func() { compareInformers(); compareFields() },
-		"churn": compareChurn, "shards": compareShards,
+		"lifecycle": compareLifecycle, "job": compareJob, "growth": compareGrowth, "churn": compareChurn, "shards": compareShards,
+		"informer": func() { compareInformers(); compareFields() },
 	}
 	if len(names) == 0 {
 		names = []string{"lifecycle", "job", "growth", "informer", "churn", "shards"}

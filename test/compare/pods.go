@@ -52,7 +52,8 @@ func realisticPod() *corev1.Pod {
 
 	requests := corev1.ResourceList{"cpu": resource.MustParse("100m"), "memory": resource.MustParse("128Mi")}
 	resources := corev1.ResourceRequirements{Requests: requests, Limits: corev1.ResourceList{"memory": resource.MustParse("256Mi")}}
-	probe := &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: "/healthz", Port: intstr.FromInt32(8080)}}}
+	probe := &corev1.Probe{}
+	probe.HTTPGet = &corev1.HTTPGetAction{Path: "/healthz", Port: intstr.FromInt32(8080)}
 	for n, name := range []string{"app", "proxy", "logs"} {
 		image, id := "registry.example.com/"+name, strings.Repeat("0123abcd", 8)
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{
@@ -61,9 +62,9 @@ func realisticPod() *corev1.Pod {
 			VolumeMounts: []corev1.VolumeMount{{Name: "cache", MountPath: "/var/cache"}, {Name: "tls", MountPath: "/etc/tls"}},
 		})
 		pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses, corev1.ContainerStatus{
-			Name: name, Image: image + ":1", ImageID: image + "@sha256:" + id, ContainerID: "containerd://" + id, Ready: true, Started: new(true),
+			Name: name, Image: image + ":1", ImageID: image + "@sha256:" + id, ContainerID: "containerd://" + id,
 			State:     corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.Now()}},
-			Resources: &resources, AllocatedResources: requests,
+			Resources: &resources, AllocatedResources: requests, Ready: true, Started: new(true),
 		})
 	}
 	return pod

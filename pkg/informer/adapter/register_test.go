@@ -35,9 +35,9 @@ func TestRegisterRefusesTheResourceOfAnotherType(t *testing.T) {
 		want     string
 	}{
 		{&corev1.Pod{}, configMaps, "the example is a *v1.Pod, but the resource configmaps in v1 serves the Go type *v1.ConfigMap"},
-		{&corev1.Pod{}, corev1.SchemeGroupVersion.WithResource("pod"), "the example is a *v1.Pod, but the factory has no resource pod in v1"},
+		{&corev1.Pod{}, corev1.SchemeGroupVersion.WithResource("pod"), "is a *v1.Pod, but the factory has no resource pod in v1"},
 		{&corev1.Event{}, eventsv1.SchemeGroupVersion.WithResource("events"), "the resource events in events.k8s.io/v1 serves"},
-		{&corev1.Endpoints{}, corev1.SchemeGroupVersion.WithResource("endpoints"), ""},
+		{&corev1.Endpoints{}, corev1.SchemeGroupVersion.WithResource("endpoints"), ""}, //nolint:staticcheck // an irregular plural
 		{&slimPod{}, pods, ""},
 		{&metav1.PartialObjectMetadata{}, pods, ""},
 	} {

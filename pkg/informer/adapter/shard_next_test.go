@@ -69,7 +69,9 @@ func TestShardSelectorOfClientGo(t *testing.T) {
 		go i.RunWithContext(t.Context())
 		poll.Eventually(t, name+" to sync", func() error { return errorIfDifferent(true, i.HasSynced()) })
 		createConfigMaps()
-		poll.Eventually(t, name+" to cache the shard", func() error { return errorIfDifferent(inShard, sets.New(i.GetStore().ListKeys()...)) })
+		poll.Eventually(t, name+" to cache the shard", func() error {
+			return errorIfDifferent(inShard, sets.New(i.GetStore().ListKeys()...))
+		})
 
 		// A confirmation compares the cache with the API server, as a consistency check does.
 		if ours, isOurs := i.(*informer.Informer); isOurs {

@@ -155,7 +155,8 @@ func TestDiagnoseStatus(t *testing.T) {
 			name:  "Ready was removed, and its event waits",
 			app:   webApp("web"),
 			entry: controller.Entry{State: controller.StateDelayed, Batched: true},
-			want:  diagnosis{Verdict: progressing, Stage: atQueue, Why: "the controller has not reported on the latest version yet", Do: doWait},
+			want: diagnosis{Verdict: progressing, Stage: atQueue, Do: doWait,
+				Why: "the controller has not reported on the latest version yet"},
 		},
 		{
 			name: "deleted, with a finalizer that nothing works on",

@@ -126,7 +126,8 @@ func testInstallation(t *testing.T, dir string) {
 
 // checkRolesForUsers checks what Kubernetes' own roles allow for each kind, after they were aggregated.
 func checkRolesForUsers(t *testing.T, dir, asAdmin string) {
-	e2e.Output(t, e2e.Shell(t, dir, asAdmin+`for role in view admin; do kubectl create rolebinding $role --clusterrole=$role --user=$role; done`))
+	const bindRoles = `for role in view admin; do kubectl create rolebinding $role --clusterrole=$role --user=$role; done`
+	e2e.Output(t, e2e.Shell(t, dir, asAdmin+bindRoles))
 	poll.Eventually(t, "the permissions of users", func() error {
 		got, _ := e2e.Shell(t, dir, asAdmin+`for kind in websites previews zones; do
 			for question in "list $kind --as=view" "create $kind --as=view" "list $kind --as=admin" "create $kind --as=admin"; do

@@ -78,7 +78,9 @@ func checkDeletionWithoutDrain(f *e2e.Fixture) {
 			f.Check("the lifecycle", e2e.Equal(e2e.ToJSON(pod.Spec.Containers[0].Lifecycle), `{"preStop":{"sleep":{"seconds":5}}}`))
 		}
 	}
-	poll.Eventually(f, "the Service to be gone", func() error { return e2e.NotFound(f.Services().Get(f.Context(), "web", metav1.GetOptions{})) })
+	poll.Eventually(f, "the Service to be gone", func() error {
+		return e2e.NotFound(f.Services().Get(f.Context(), "web", metav1.GetOptions{}))
+	})
 }
 
 func checkRolloutUnderFullQuota(f *e2e.Fixture) {

@@ -101,9 +101,10 @@ func TestOwnWriteIsCachedWithTheSameFieldsAsFromAWatch(t *testing.T) {
 			ServiceAccountName: f.owner.Name, Containers: []corev1.Container{{Name: "a", Image: "a"}},
 			Volumes: []corev1.Volume{{Name: "a", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 		}}
+		client := kubernetes.NewForConfigOrDie(config).CoreV1().Pods(f.owner.Namespace)
 
 		watches.holdDuring(func() {
-			created, err := kubernetes.NewForConfigOrDie(config).CoreV1().Pods(f.owner.Namespace).Create(t.Context(), pod, metav1.CreateOptions{})
+			created, err := client.Create(t.Context(), pod, metav1.CreateOptions{})
 			mustSucceed(t, err)
 			want := &corev1.Pod{ObjectMeta: created.ObjectMeta, Spec: corev1.PodSpec{
 				Containers: []corev1.Container{{Image: "a"}}, Volumes: []corev1.Volume{{VolumeSource: pod.Spec.Volumes[0].VolumeSource}},

@@ -165,7 +165,8 @@ func TestPruneAfterAFailedWrite(t *testing.T) {
 			err := test.reconcile(set)
 
 			if !slices.Equal(deleted, test.wantDeleted) || (err != nil) != (test.wantDeleted == nil) {
-				t.Errorf("got the deletions %q and the error %v, want %q, and an error only if nothing is deleted", deleted, err, test.wantDeleted)
+				t.Errorf("got the deletions %q and the error %v, want %q, and an error only if nothing is deleted",
+					deleted, err, test.wantDeleted)
 			}
 		})
 	}

@@ -54,12 +54,13 @@ func testMaskAgreesWithTrimming(t *testing.T, rounds int) {
 		if err := whole.(protobufMessage).Unmarshal(message); err != nil {
 			t.Fatal(err)
 		}
+		envelope := append([]byte(protobufPrefix), must((&runtime.Unknown{Raw: message}).Marshal())...)
 		paths := randomPaths(random, objectType)
 		mask := newMask(t, objectType, paths...)
 
 		for form, raw := range map[string]Raw{
 			"a list":  {Encoding: protobufEncoding{}, Data: message},
-			"a watch": {Encoding: protobufEncoding{}, Data: append([]byte(protobufPrefix), must((&runtime.Unknown{Raw: message}).Marshal())...)},
+			"a watch": {Encoding: protobufEncoding{}, Data: envelope},
 			"JSON":    {Encoding: jsonEncoding{}, Data: must(json.Marshal(whole))},
 		} {
 			got, want := newObject(), newObject()
@@ -172,7 +173,8 @@ func FuzzMask(f *testing.F) {
 			Volumes:    []corev1.Volume{{Name: "a", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 		},
 	}).Marshal())
-	for _, seed := range [][]byte{valid, valid[:len(valid)/2], slices.Concat(valid, valid), []byte("\x10\x01"), []byte("\x12\x02\x12\x7f")} {
+	wrongWireType, truncatedContainer := []byte("\x10\x01"), []byte("\x12\x02\x12\x7f")
+	for _, seed := range [][]byte{valid, valid[:len(valid)/2], slices.Concat(valid, valid), wrongWireType, truncatedContainer} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
