@@ -108,10 +108,10 @@ type Result struct {
 // the end of such a watch proves that it works, and shows how late it is.
 func (r Result) IsComplete() bool { return r.End == Closed && r.Lasted >= r.Planned-tolerance }
 
-// AfterEvent returns the state after a watch has delivered an event or a bookmark.
+// AfterEvent returns the history after a watch has delivered an event or a bookmark.
 func (h History) AfterEvent() History { return History{Delay: h.Delay} }
 
-// After returns the state after a watch has ended.
+// After returns the history after a watch has ended.
 func (h History) After(r Result) History {
 	switch {
 	case r.IsComplete():

@@ -76,7 +76,7 @@ func (r *Recorder) recordReconcile(outcome controller.Outcome) {
 	r.queueDuration.WithLabelValues(outcome.Priority.String()).Observe(outcome.QueueDuration.Seconds())
 }
 
-// Instrument returns a copy of o that makes a queue record its metrics in c. If o.MetricsProvider
+// Instrument returns a copy of o that makes a queue record its metrics in r. If o.MetricsProvider
 // is set, it is kept. If o.OnReconcile is set, it is still called.
 func (r *Recorder) Instrument(o controller.Options) controller.Options {
 	if o.MetricsProvider == nil {
