@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -93,4 +94,23 @@ func read(t *testing.T, pattern string) (text string) {
 		text += strings.ReplaceAll(string(content), "\t", "")
 	}
 	return text
+}
+
+// A guarantee counts only if a test asserts it.
+func TestEachGuaranteeNamesAnExistingTest(t *testing.T) {
+	tests := read(t, "../pkg/*/*_test.go") + read(t, "../test/e2e/*/*_test.go")
+	for _, page := range []string{"informer.md", "queue.md", "canary.md", "controller.md"} {
+		_, section, _ := strings.Cut(read(t, "reference/"+page), "\n## Guarantees\n")
+		section, _, _ = strings.Cut(section, "\n## ")
+		rows := regexp.MustCompile(`(?m)^\| .*`).FindAllString(section, -1)
+		if len(rows) < 2 {
+			t.Fatalf("%s: got no table under the heading Guarantees, want one", page)
+		}
+		for _, row := range rows[1:] {
+			names := regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(row, -1)
+			if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return !strings.Contains(tests, "func "+name+"(") }) {
+				t.Errorf("%s: want only existing tests, and at least one, in the row %s", page, row)
+			}
+		}
+	}
 }

@@ -23,7 +23,9 @@ func TestTutorial(t *testing.T) {
 	controlplane.Binary(t, "kube-controller-manager")
 	dir := e2e.NewProject(t)
 	writeFile(t, dir+"/../go.work", "go 1.26.0\n\nuse ./steadwatch\n")
-	makeTest(t, dir, "TestWebsiteWaitsForItsPods", "TestWebsiteSampleBecomesReady", "TestWebsiteCRDAcceptsOnlyWhatDecodes")
+	tableTest := dir + "/pkg/controller/website/reconcile_test.go"
+	writeFile(t, tableTest, e2e.CodeBlock(t, "docs/guides/unit-test.md", "A table test", "go"))
+	makeTest(t, dir, "TestWebsiteWaitsForItsPods", "TestWebsiteSampleBecomesReady", "TestWebsiteCRDAcceptsOnlyWhatDecodes", "TestReconcile")
 
 	follow(t, dir, "tutorials/first-operator.md", "## 3. Add a field")
 	follow(t, dir, "guides/grow-a-project.md", "## Add a kind")
