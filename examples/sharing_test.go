@@ -35,3 +35,20 @@ func TestTwoControllersShareATransformedCache(t *testing.T) {
 		t.Errorf("got %d informers, want 1", got)
 	}
 }
+
+func watchPlacement(scope *shared.Scope) *shared.Informer[*corev1.Pod] {
+	return shared.Namespaced[*corev1.Pod](scope, corev1.SchemeGroupVersion.WithResource("pods"), shared.Options{
+		Fields: []string{"spec.nodeName", "spec.containers.image", "status.phase"},
+	})
+}
+
+func TestControllersShareACacheWithFields(t *testing.T) {
+	factory := shared.NewFactory(&rest.Config{}, shared.FactoryOptions{})
+
+	watchPlacement(factory.NewScope(t.Context()))
+	watchPlacement(factory.NewScope(t.Context()))
+
+	if got := len(factory.Informers()); got != 1 {
+		t.Errorf("got %d informers, want 1", got)
+	}
+}

@@ -47,11 +47,12 @@ func TestPanicAndTimeoutAffectOnlyTheirKey(t *testing.T) {
 			return Result{}, nil
 		})
 
-		advance(time.Minute) // the only worker gives up on the hanging key after 31 seconds
-
+		// The only worker gives up on the hanging key after 31 seconds, and the slow key takes one more.
+		advance(32 * time.Second)
 		if got := countResults(q, healthy, OutcomeSuccess); got != 1 {
 			t.Errorf("got %d successes for the healthy key, want 1", got)
 		}
+		advance(time.Minute)
 		if got := countResults(q, panicking, OutcomePanic); got < 2 {
 			t.Errorf("got %d panics, want at least 2: the key is retried", got)
 		}

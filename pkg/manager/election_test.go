@@ -118,6 +118,7 @@ func TestAllWorkEndsAtTheRenewDeadline(t *testing.T) {
 	}{
 		{"Lease requests hang", "15s", (*apiServer).hang, 10 * time.Second},
 		{"Lease requests fail", "15s", (*apiServer).reject, 10 * time.Second},
+		{"the default Lease", "30s", (*apiServer).hang, 25 * time.Second},
 		{"a long Lease", "90s", (*apiServer).hang, 85 * time.Second},
 		{"a short Lease", "9s", (*apiServer).hang, 6 * time.Second},
 	}
