@@ -8,9 +8,10 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/kinds"
 )
 
 // kindCheck checks that a resource serves the kind of an informer's Go type. Objects of another
@@ -25,12 +26,7 @@ type kindCheck struct {
 }
 
 func newKindCheck(objectType reflect.Type, resource schema.GroupVersionResource) kindCheck {
-	c := kindCheck{objectType: objectType, resource: resource}
-	example := reflect.New(objectType).Interface().(runtime.Object)
-	if _, isUnstructured := example.(runtime.Unstructured); !isUnstructured && objectType != metadataType {
-		c.kinds, _, _ = scheme.Scheme.ObjectKinds(example) // fails for an unknown type
-	}
-	return c
+	return kindCheck{objectType: objectType, kinds: kinds.Of(objectType), resource: resource}
 }
 
 // checkResource returns an error if the resource belongs to another kind in client-go's scheme. It
