@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"strings"
 	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
@@ -90,10 +89,7 @@ func informerAllocations(p *process) float64 {
 
 func (c *cluster) createPodAndRoute(i int) {
 	meta := metav1.ObjectMeta{Name: fmt.Sprint("shop-", i), Labels: map[string]string{"team": "shop", "stage": "prod"}}
-	container := corev1.Container{Name: "app", Image: "registry.example.com/web:1"}
-	for n := range 30 {
-		container.Env = append(container.Env, corev1.EnvVar{Name: fmt.Sprint("SETTING_", n), Value: strings.Repeat("v", 40)})
-	}
+	container := corev1.Container{Name: "app", Image: "registry.example.com/web:1", Env: settings(30)}
 	pod := &corev1.Pod{ObjectMeta: meta, Spec: corev1.PodSpec{Containers: []corev1.Container{container}}}
 	route := &v1alpha1.ApplicationRoute{ObjectMeta: meta, Spec: v1alpha1.ApplicationRouteSpec{
 		Hostnames: []string{meta.Name + ".example.com"},

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -74,15 +76,15 @@ func checkResource(factory any, example informer.Object, resource schema.GroupVe
 	*informers = map[reflect.Type]cache.SharedIndexInformer{}
 	forResource.Call([]reflect.Value{reflect.ValueOf(resource)})
 
-	for served := range *informers {
-		if served == reflect.TypeOf(example) {
-			return nil
-		}
+	switch served := slices.Collect(maps.Keys(*informers)); {
+	case len(served) == 0:
+		return fmt.Errorf("the example is a %T, but the factory has no resource %s in %v: pass the resource of the example",
+			example, resource.Resource, resource.GroupVersion())
+	case served[0] != reflect.TypeOf(example):
 		return fmt.Errorf("the example is a %T, but the resource %s in %v serves the Go type %v: pass the resource of the example",
-			example, resource.Resource, resource.GroupVersion(), served)
+			example, resource.Resource, resource.GroupVersion(), served[0])
 	}
-	return fmt.Errorf("the example is a %T, but the factory has no resource %s in %v: pass the resource of the example",
-		example, resource.Resource, resource.GroupVersion())
+	return nil
 }
 
 // restrictToFactory returns a copy of o that includes the factory's namespace, selectors and resync

@@ -66,6 +66,9 @@ func (m Mask) add(steps []step) {
 // continue into a field that has no fields of its own, for example with the key of an annotation.
 // Omits returns false if t has no such field, because there is then nothing to leave out.
 func (m Mask) Omits(t reflect.Type, path string) bool {
+	if m == nil {
+		return false
+	}
 	names := strings.Split(path, ".")
 	steps, found, available := resolve(t, names)
 	if found < len(names) && len(available) > 0 {
@@ -73,12 +76,12 @@ func (m Mask) Omits(t reflect.Type, path string) bool {
 	}
 	for _, s := range steps {
 		below, isSelected := m[s.number]
-		if m != nil && !isSelected {
-			return true
+		if below == nil {
+			return !isSelected // the field is either left out or selected as a whole
 		}
 		m = below
 	}
-	return m != nil
+	return true // only a part of the last field is selected
 }
 
 // step leads from a protobuf message into one of its fields.
@@ -116,7 +119,7 @@ func fieldsOf(t reflect.Type) map[string]field {
 	case kind == reflect.Pointer, kind == reflect.Slice:
 		return fieldsOf(t.Elem())
 	case kind == reflect.Map:
-		return behind([]step{{number: mapValue, isMapValue: true}}, fieldsOf(t.Elem()))
+		return prependSteps([]step{{number: mapValue, isMapValue: true}}, fieldsOf(t.Elem()))
 	case kind != reflect.Struct, reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()):
 		return nil
 	}
@@ -129,7 +132,7 @@ func fieldsOf(t reflect.Type) map[string]field {
 			absent := field{[]step{{number: noField}}, reflect.TypeFor[string]()}
 			fields["apiVersion"], fields["kind"] = absent, absent
 		case name == "" && f.Anonymous:
-			maps.Copy(fields, behind(stepsTo(f), fieldsOf(f.Type)))
+			maps.Copy(fields, prependSteps(stepsTo(f), fieldsOf(f.Type)))
 		case stepsTo(f) != nil:
 			fields[name] = field{stepsTo(f), f.Type}
 		}
@@ -149,8 +152,8 @@ func stepsTo(f reflect.StructField) []step {
 	return []step{{number: protowire.Number(number)}}
 }
 
-// behind puts the given steps in front of the steps of each field, and returns fields.
-func behind(steps []step, fields map[string]field) map[string]field {
+// prependSteps puts the given steps in front of the steps of each field, and returns fields.
+func prependSteps(steps []step, fields map[string]field) map[string]field {
 	for name, f := range fields {
 		fields[name] = field{slices.Concat(steps, f.steps), f.goType}
 	}
