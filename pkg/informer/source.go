@@ -37,8 +37,8 @@ type source struct {
 	delivered    deliveredItems
 	transforming callTimer
 	idleTimeout  time.Duration
-	// onListError, if set, is called for each failed list request. source retries these requests
-	// itself, so the Reflector never sees the errors.
+	// onListError, if set, is called for each failed list request. The source retries these
+	// requests itself, so the Reflector never sees the errors.
 	onListError func(context.Context, error)
 	// afterOutage is called when the API server accepts a watch after an outage. It must make sure
 	// that a restore of etcd is found, and must not block.

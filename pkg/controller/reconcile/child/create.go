@@ -42,9 +42,10 @@ func (s *Set[T]) Create(ctx context.Context, owner metav1.Object, child T) (T, e
 	return s.finishWrite(owner, child, result, err)
 }
 
-// finishWrite records for Prune whether writing the child desired has failed, and returns the
-// results for the caller. A generated client returns an empty object together with an error.
-// finishWrite replaces that object with nil, so that no caller mistakes it for the child.
+// finishWrite records whether the write of a child has failed, so that Prune can take that into
+// account. It returns the results for the caller. A generated client returns an empty object
+// together with an error. finishWrite replaces that object with nil, so that no caller mistakes it
+// for the child.
 func (s *Set[T]) finishWrite(owner, desired metav1.Object, result T, err error) (none T, _ error) {
 	name := cache.NewObjectName(cmp.Or(desired.GetNamespace(), owner.GetNamespace()), desired.GetName())
 	if s.isClusterScoped {

@@ -31,8 +31,8 @@ func generationOf(owner metav1.Object) ownerGeneration {
 	return ownerGeneration{owner.GetUID(), owner.GetGeneration()}
 }
 
-// record records the result of writing a child. A nil err clears an earlier failure, unless the
-// child has no name. All children that use generateName look alike here.
+// record records the result of writing a child. A nil err clears an earlier failure of the same
+// child. Children that use generateName cannot be told apart, so their failures are not cleared.
 func (f *failures) record(owner metav1.Object, child cache.ObjectName, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -57,7 +57,8 @@ func (f *failures) take(owner metav1.Object) sets.Set[cache.ObjectName] {
 	return failed
 }
 
-// describeOneOf names one of the failed children for an error message, and always the same one.
+// describeOneOf returns the name of one failed child, for an error message. It picks the first name
+// in alphabetical order, so that the message does not change between reconciles.
 func describeOneOf(failed sets.Set[cache.ObjectName]) string {
 	first := slices.MinFunc(failed.UnsortedList(), func(a, b cache.ObjectName) int { return cmp.Compare(a.Name, b.Name) })
 	return cmp.Or(first.Name, "another child")
