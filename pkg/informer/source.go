@@ -23,6 +23,10 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/logfilter"
 )
 
+// minWatchDuration is client-go's limit for a "very short watch". A Reflector relists if a watch
+// ends sooner and has delivered no event.
+const minWatchDuration = time.Second
+
 // source lists and watches one resource for a Reflector. It decodes and transforms each object, and
 // delivers an *UndecodableError in place of an object that cannot be decoded. An [Informer] stores
 // these errors, and a [ListerWatcher] skips them.
@@ -127,7 +131,7 @@ func (s *source) watch(ctx context.Context, o metav1.ListOptions, filter eventFi
 	if err != nil {
 		return nil, err
 	}
-	previous := s.tracker.Snapshot()
+	previous, earliestEnd := s.tracker.Snapshot(), time.Now().Add(minWatchDuration)
 	w, err := s.client.Watch(ctx, o, previous.Watches.Next(s.idleTimeout), func(err error) { s.tracker.RecordError(ctx, err) })
 	if err != nil {
 		return s.handleWatchError(ctx, err)
@@ -135,7 +139,10 @@ func (s *source) watch(ctx context.Context, o metav1.ListOptions, filter eventFi
 	if followsOutage := s.tracker.RecordOpenWatch(ctx); followsOutage {
 		s.afterOutage()
 	}
-	events := &eventDecoder{ctx: ctx, source: s, watch: w, filter: filter, previousTimedOutAt: previous.TimedOutAt}
+	events := &eventDecoder{
+		ctx: ctx, source: s, watch: w, filter: filter, closed: make(chan struct{}),
+		earliestEnd: earliestEnd, previousTimedOutAt: previous.TimedOutAt,
+	}
 	reporter := apierrors.NewClientErrorReporter(http.StatusInternalServerError, http.MethodGet, "ClientWatchDecoding")
 	return watch.NewStreamWatcherWithLogger(klog.FromContext(ctx), events, reporter), nil
 }
@@ -174,6 +181,9 @@ type eventDecoder struct {
 	source *source
 	watch  *apiserver.Watch
 	filter eventFilter
+	closed chan struct{} // closed by Close
+	// earliestEnd is minWatchDuration after the request, or zero once an event has arrived.
+	earliestEnd time.Time
 	// previousTimedOutAt is when the previous watch reached its idle timeout, or zero. It is reset
 	// by the first change. If a probe saw that change before this time, the previous watch was
 	// silent.
@@ -186,8 +196,10 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	eventType, raw, err := d.watch.Next()
 	if err != nil {
 		// If the stream ends in the middle of an event, the next watch delivers that event again.
+		d.waitForEarliestEnd()
 		return "", nil, err
 	}
+	d.earliestEnd = time.Time{}
 	if eventType == watch.Error {
 		status := &metav1.Status{}
 		err := raw.Unmarshal(status)
@@ -217,6 +229,21 @@ func (d *eventDecoder) Decode() (watch.EventType, runtime.Object, error) {
 	return eventType, o, nil
 }
 
+// waitForEarliestEnd blocks until d.earliestEnd, or until the watch is canceled or closed. That
+// keeps the Reflector from relisting after a very short watch. Package watchpolicy still counts
+// such a watch as failed, and decides when to relist.
+func (d *eventDecoder) waitForEarliestEnd() {
+	remaining := time.Until(d.earliestEnd)
+	if remaining <= 0 {
+		return
+	}
+	select {
+	case <-d.ctx.Done():
+	case <-d.closed:
+	case <-time.After(remaining):
+	}
+}
+
 // recordEvent reports a change or a bookmark to the tracker and to the connection.
 func (d *eventDecoder) recordEvent(eventType watch.EventType, o Object) {
 	s := d.source
@@ -241,6 +268,7 @@ func (d *eventDecoder) Close() {
 	if result := d.watch.Close(); d.ctx.Err() == nil {
 		d.source.tracker.RecordWatch(d.ctx, result)
 	}
+	close(d.closed)
 }
 
 // isKnownToBeDeleted reports whether o comes from a delayed watch event for an object that was

@@ -62,7 +62,7 @@ type Plan struct {
 // Next returns the plan for the next watch. idleTimeout is the idle timeout of a regular watch.
 func (h History) Next(idleTimeout time.Duration) Plan {
 	if h.Failures == 0 {
-		idleTimeout = max(idleTimeout, testDuration) // a Reflector relists after a very short watch
+		idleTimeout = max(idleTimeout, testDuration) // limits the rate of new watches
 		allowance := min(2*h.Delay, maxTestTimeout)
 		return Plan{Duration: regularDuration, FirstEventTimeout: idleTimeout + allowance, IdleTimeout: idleTimeout}
 	}
