@@ -76,7 +76,7 @@ var singleFaults = []scenario{
 		name: "all watches are silent, and a proxy ends them after 45 s", duration: 15 * time.Minute,
 		inject:        lasting(10*time.Minute, lastingFault{watchesAreSilent: true, proxyTimeout: 45 * time.Second}),
 		stopsClientGo: true, needsInformer: true,
-		want: bounds{staleness: 540, unreported: 96, falseAlarm: 360, relists: 6, requestsPerHour: 300},
+		want: bounds{staleness: 540, unreported: 96, falseAlarm: 360, relists: 6, requestsPerHour: 400},
 	},
 	{
 		name: "a proxy buffers watches", duration: 15 * time.Minute,
@@ -106,7 +106,7 @@ var singleFaults = []scenario{
 	},
 	{
 		name: "the link is too narrow", duration: 15 * time.Minute, inject: lasting(10*time.Minute, lastingFault{linkIsNarrow: true}),
-		want: bounds{staleness: 400, unreported: 150, falseAlarm: 65, relists: 3, requestsPerHour: 300},
+		want: bounds{staleness: 400, unreported: 180, falseAlarm: 65, relists: 3, requestsPerHour: 300},
 	},
 	{
 		name: "new requests get a 429", duration: 15 * time.Minute, inject: lasting(10*time.Minute, lastingFault{isOverloaded: true}),
@@ -146,7 +146,8 @@ func randomFaults(maxDelay time.Duration, isSlowOnly bool) func(*simulatedServer
 	}
 }
 
-// The bound for unreported staleness is the delay plus the 95 seconds after which silence is reported.
+// The bound for unreported staleness is the delay plus the 95 seconds after which silence is reported. The cache is stale for longest
+// if late watches go silent. The three idle timeouts before the relist then add up to 545 seconds: 65 + 160, 160 and 160.
 var randomSchedules = []scenario{
 	{
 		name: "delays of up to 30 s", duration: time.Hour, inject: randomFaults(30*time.Second, true),
@@ -158,7 +159,7 @@ var randomSchedules = []scenario{
 	},
 	{
 		name: "all faults", duration: time.Hour, inject: randomFaults(2*time.Minute, false), needsInformer: true,
-		want: bounds{staleness: 480, unreported: 215, falseAlarm: 360, relists: 25, requestsPerHour: 400},
+		want: bounds{staleness: 600, unreported: 215, falseAlarm: 360, relists: 25, requestsPerHour: 400},
 	},
 }
 

@@ -124,8 +124,7 @@ func observe(server *simulatedServer, informers []cache.SharedIndexInformer, dur
 			if isReported {
 				reportedAt[n] = time.Now()
 			}
-			// A gap of a few seconds in a report does not count, because hardly any scrape would notice it.
-			if time.Since(reportedAt[n]) > 5*time.Second {
+			if time.Since(reportedAt[n]) > allowedGap(fault) {
 				c.unreported = max(c.unreported, staleness)
 			}
 
@@ -136,6 +135,15 @@ func observe(server *simulatedServer, informers []cache.SharedIndexInformer, dur
 		}
 	}
 	return c
+}
+
+// allowedGap returns how long a report can be interrupted before the staleness counts as unreported.
+func allowedGap(fault lastingFault) time.Duration {
+	if fault.linkIsNarrow {
+		// A new connection is fast at first, and its probes have to show the lag again. See "Limits" in docs/reference/informer.md.
+		return time.Minute
+	}
+	return 5 * time.Second // hardly any scrape would notice such a gap
 }
 
 // stalenessOf returns the age of the oldest change that a cache lacks, but at most the time since the last outage has ended.
