@@ -65,6 +65,9 @@ func newBusyServer(t *testing.T, objects int) *busyServer {
 }
 
 func sleepUnlessDone(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil // see "Simulations" in test/README.md
+	}
 	select {
 	case <-ctx.Done():
 		return false
