@@ -98,7 +98,7 @@ func read(t *testing.T, pattern string) (text string) {
 
 // A guarantee counts only if a test asserts it.
 func TestEachGuaranteeNamesAnExistingTest(t *testing.T) {
-	tests := read(t, "../pkg/*/*_test.go") + read(t, "../test/e2e/*/*_test.go")
+	tests := read(t, "../pkg/*/*_test.go") + read(t, "../pkg/process/*/*_test.go") + read(t, "../test/e2e/*/*_test.go")
 	for _, page := range []string{"informer.md", "queue.md", "canary.md", "controller.md"} {
 		_, section, _ := strings.Cut(read(t, "reference/"+page), "\n## Guarantees\n")
 		section, _, _ = strings.Cut(section, "\n## ")

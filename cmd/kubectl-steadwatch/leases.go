@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// A manager sets these labels on its leader election Lease. It also sets a label GROUP/RESOURCE for
-// each resource that it reconciles. The constants are duplicated here, because importing them would
-// link all of client-go into the plugin.
+// process.Options.LeaseLabels returns these labels for the leader election Lease. It also returns a
+// label GROUP/RESOURCE for each reconciled resource. The constants are duplicated here, because
+// importing them would link all of client-go into the plugin.
 const (
 	managerLabel   = "steadwatch.tejo.dev/manager"
 	debugPortLabel = "steadwatch.tejo.dev/debug-port"

@@ -1,5 +1,5 @@
 // Command kubectl-steadwatch is a kubectl plugin that explains why an object does not converge. It
-// queries the debug endpoints of any controller that uses pkg/manager. See usage.txt for
+// queries the debug endpoints of any controller that uses pkg/process. See usage.txt for
 // the commands.
 //
 // The plugin finds the leader by the labels on the leader election Lease (leases.go), and connects

@@ -7,11 +7,11 @@ import (
 )
 
 // ShardLabel is the key of the label that assigns an object to a shard. The object is handled by
-// the manager whose --shard flag equals the value of the label.
+// the process whose --shard flag equals the value of the label.
 const ShardLabel = "steadwatch.tejo.dev/shard"
 
 // PausedAnnotation is the key of the annotation that pauses the reconciles of an object, if its
-// controller has opted in with manager.Controller.Pausable. The annotation's value is the reason
+// controller has opted in with runner.Controller.Pausable. The annotation's value is the reason
 // for the pause, and is untrusted text.
 const PausedAnnotation = "steadwatch.tejo.dev/paused"
 

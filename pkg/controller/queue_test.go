@@ -314,3 +314,25 @@ func BenchmarkRun(b *testing.B) {
 		})
 	}
 }
+
+func TestSecondRunFailsAndLeavesTheFirstRunning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, Options{})
+		run(t, q, returning(nil))
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+
+		err := q.Run(ctx, returning(nil))
+
+		if want := "call NewQueue once for each controller"; !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got the error %v, want one with %q", err, want)
+		}
+		advance(time.Second)
+		q.Add(key("a", "web"))
+		synctest.Wait()
+		if got := len(q.Recent()); got != 1 {
+			t.Errorf("got %d reconciles after the second context has ended, want 1", got)
+		}
+	})
+}

@@ -1,7 +1,10 @@
 // Package manager runs controllers in a process. It provides leader election, sharding, health
 // probes, metrics, Events, a debug page and graceful shutdown. It rejects writes while the process
 // is not the leader. It also runs a canary, which writes a Lease periodically to test that watches
-// still deliver events. The package is optional.
+// still deliver events.
+//
+// The package is optional. It assembles the parts in pkg/process, and adds only the ability to add
+// and remove controllers and clusters at run time. cmd/controller assembles the same parts by hand.
 //
 //	options := manager.NewOptions("example", flag.CommandLine)
 //	err := manager.InitProcess(options, flag.CommandLine)

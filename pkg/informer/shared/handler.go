@@ -21,7 +21,7 @@ type handler struct {
 }
 
 // start registers the handler with its informer, and removes it when ctx is canceled. If
-// FactoryOptions.Standby is set, the registration is delayed until Factory.Activate is called.
+// FactoryOptions.IsLeader is set, the registration is delayed until Factory.Activate succeeds.
 func (h *handler) start(ctx context.Context) {
 	if h.factory.standby.Err() != nil {
 		h.registerUntil(ctx)

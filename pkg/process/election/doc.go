@@ -1,0 +1,28 @@
+// Package election ensures that only one process at a time reconciles and writes.
+//
+// A [Fence] adds two things to client-go's leader election. The first is a deadline after which the
+// leader stops unless it has renewed the Lease. The second is a transport wrapper that rejects
+// writes while this process is not the leader. Use it if your program runs the election itself:
+//
+//	fence := election.NewFence(lock, renewDeadline) // use it as LeaderElectionConfig.Lock
+//	config.Wrap(fence.RejectNonLeaderWrites)
+//
+// An [Election] runs client-go's LeaderElector behind a Fence. It also keeps the Lease until the
+// leader's work has ended, and lets a standby take over from a leader that the kubelet restarts:
+//
+//	leader, err := election.New(config, election.Options{Lease: lease})
+//	config.Wrap(leader.RejectNonLeaderWrites)
+//	release := leader.Start(ctx)
+//	defer release()
+//	err = leader.Run(ctx, shutdownTimeout, tasks...)
+//
+// # Limits
+//
+//   - A process becomes the leader at most once. After it loses the Lease, it must exit.
+//   - A write that is in flight when the deadline passes is canceled, but the API server can
+//     still apply it.
+//   - The fence applies only to the clients that are built from a config after the call to Wrap. It
+//     does not apply to calls to other systems.
+//   - Every request other than GET counts as a write. A standby therefore needs another client for
+//     a TokenReview, but is not prevented from an exec over a WebSocket.
+package election

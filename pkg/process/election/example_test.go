@@ -1,0 +1,61 @@
+package election_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/tools/leaderelection"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
+	"github.com/steadwatch/steadwatch/pkg/process/election"
+)
+
+// This example adds a Fence to a program that runs client-go's LeaderElector itself.
+func ExampleNewFence() {
+	const renewDeadline = 10 * time.Second
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	config := testapi.Config(testapi.NewServer()) // an API server in memory
+
+	// The client for the Lease is built before the call to Wrap, so that a standby can use it.
+	fence := election.NewFence(&resourcelock.LeaseLock{
+		Client:     coordinationclient.NewForConfigOrDie(config),
+		LeaseMeta:  metav1.ObjectMeta{Namespace: "system", Name: "example"},
+		LockConfig: resourcelock.ResourceLockConfig{Identity: "pod-1"},
+	}, renewDeadline)
+	config.Wrap(fence.RejectNonLeaderWrites)
+
+	configMaps := coreclient.NewForConfigOrDie(config).ConfigMaps("prod")
+	write := func(name string) {
+		configMap := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		_, err := configMaps.Create(context.Background(), configMap, metav1.CreateOptions{})
+		fmt.Println(name, errors.Unwrap(err))
+	}
+
+	write("before")
+	leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
+		Lock:            fence,
+		LeaseDuration:   15 * time.Second,
+		RenewDeadline:   renewDeadline,
+		RetryPeriod:     2 * time.Second,
+		ReleaseOnCancel: true,
+		Callbacks: leaderelection.LeaderCallbacks{
+			OnStartedLeading: func(context.Context) {
+				write("leading")
+				cancel()
+			},
+			OnStoppedLeading: func() { write("after") },
+		},
+	})
+	// Output:
+	// before this process is not the leader
+	// leading <nil>
+	// after this process is not the leader
+}

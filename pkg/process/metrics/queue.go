@@ -1,0 +1,106 @@
+package metrics
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+)
+
+// Queue records the metrics of one controller.Queue: client-go's workqueue metrics, and the
+// duration of each reconcile and of each wait for a worker. It is safe for concurrent use.
+type Queue struct {
+	// Each queue uses a separate registry, so that its series disappear together with its
+	// collector.
+	registry *prometheus.Registry
+
+	reconcileDuration *prometheus.HistogramVec
+	queueDuration     *prometheus.HistogramVec
+}
+
+// NewQueue returns the metrics for the queue with the given name. The name is the value of their
+// "controller" label.
+func NewQueue(name string) *Queue {
+	registry := prometheus.NewRegistry()
+	factory, labels := promauto.With(registry), prometheus.Labels{"controller": name}
+	return &Queue{
+		registry: registry,
+		reconcileDuration: factory.NewHistogramVec(prometheus.HistogramOpts{
+			Name:        "steadwatch_reconcile_duration_seconds",
+			Help:        "How long reconciles took, by result.",
+			ConstLabels: labels,
+		}, []string{"result"}),
+		queueDuration: factory.NewHistogramVec(prometheus.HistogramOpts{
+			Name:        "steadwatch_queue_duration_seconds",
+			Help:        "How long keys waited for a worker, by priority.",
+			ConstLabels: labels,
+			Buckets:     []float64{.001, .01, .1, .5, 1, 5, 15, 60, 300, 900, 3600},
+		}, []string{"priority"}),
+	}
+}
+
+// Instrument returns a copy of o that makes a queue record its metrics in m. Pass the result to
+// controller.NewQueue, and use it for only one queue. If o.MetricsProvider is set, it is kept. If
+// o.OnReconcile is set, it is still called.
+func (m *Queue) Instrument(o controller.Options) controller.Options {
+	if o.MetricsProvider == nil {
+		o.MetricsProvider = workqueueProvider{promauto.With(m.registry)}
+	}
+	onReconcile := o.OnReconcile
+	o.OnReconcile = func(outcome controller.Outcome) {
+		m.recordReconcile(outcome)
+		if onReconcile != nil {
+			onReconcile(outcome)
+		}
+	}
+	return o
+}
+
+// recordReconcile records how long a reconcile took and how long its key waited in the queue.
+func (m *Queue) recordReconcile(outcome controller.Outcome) {
+	m.reconcileDuration.WithLabelValues(outcome.Label()).Observe(outcome.Duration.Seconds())
+	m.queueDuration.WithLabelValues(outcome.Priority.String()).Observe(outcome.QueueDuration.Seconds())
+}
+
+// Collector returns a collector for the metrics that m has recorded, and for the state of the queue
+// at the time of a scrape: its failing keys, and the time that its workers have spent.
+func (m *Queue) Collector(queue *controller.Queue) prometheus.Collector {
+	return uncheckedCollector(func(samples chan<- prometheus.Metric) {
+		m.registry.Collect(samples)
+		collectFailing(samples, queue)
+		collectWorkerSeconds(samples, queue)
+	})
+}
+
+func collectFailing(samples chan<- prometheus.Metric, queue *controller.Queue) {
+	var failing, retrying int
+	var longest time.Duration
+	for _, e := range queue.Entries() {
+		if e.Last.ConsecutiveFailures > 0 {
+			failing++
+			longest = max(longest, time.Since(e.Last.FailingSince))
+			if e.Last.Loop != nil || e.Last.Type != controller.OutcomeTerminal && e.Last.Type != controller.OutcomeBlocked {
+				retrying++
+			}
+		}
+	}
+	labels := prometheus.Labels{"controller": queue.Name()}
+	samples <- gauge("steadwatch_failing_objects", "Number of objects whose latest reconcile failed.", labels, float64(failing))
+	samples <- gauge("steadwatch_retrying_objects", "Number of failing objects whose error is neither terminal, Invalid nor AlreadyExists.",
+		labels, float64(retrying))
+	samples <- gauge("steadwatch_failing_longest_seconds", "The longest time for which any object has been failing to reconcile.",
+		labels, longest.Seconds())
+}
+
+// collectWorkerSeconds sends the total time that workers have spent on reconciles, for each
+// priority. It reads the time from the queue, which includes running reconciles. A counter that is
+// incremented after each reconcile would miss a reconcile that hangs.
+func collectWorkerSeconds(samples chan<- prometheus.Metric, queue *controller.Queue) {
+	for priority := range queue.Options().Shares {
+		labels := prometheus.Labels{"controller": queue.Name(), "priority": priority.String()}
+		seconds := queue.WorkerSeconds(priority)
+		samples <- counter("steadwatch_worker_seconds_total", "Total time that workers spent on reconciles, by priority.", labels, seconds)
+	}
+}

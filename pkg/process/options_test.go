@@ -1,0 +1,214 @@
+package process
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
+)
+
+func TestDefaultOptions(t *testing.T) {
+	want := &Options{
+		Name:                 "test",
+		Version:              buildVersion(), // depends on the module from which the test is run
+		HandleSignals:        true,
+		MaxResponseBytes:     8 << 20,
+		LeaseDuration:        30 * time.Second,
+		CanaryInterval:       time.Minute,
+		CanaryUnhealthyAfter: 5 * time.Minute,
+		Workers:              5,
+		ReconcileTimeout:     15 * time.Minute,
+		RetryBaseDelay:       100 * time.Millisecond,
+		RetryMaxDelay:        30 * time.Second,
+		HighShare:            16,
+		NormalShare:          4,
+		LowShare:             1,
+		ShutdownTimeout:      30 * time.Second,
+		HealthAddress:        ":8081",
+		MetricsAddress:       ":8080",
+		DebugAddress:         "127.0.0.1:8082",
+	}
+	if diff := cmp.Diff(want, parseOptions(t), cmpopts.IgnoreUnexported(Options{})); diff != "" {
+		t.Errorf("options (-want +got):\n%s", diff)
+	}
+}
+
+func TestNamespacesFlagSkipsEmptyItems(t *testing.T) {
+	got := parseOptions(t, "--namespaces=prod,,test,").Namespaces
+	if diff := cmp.Diff([]string{"prod", "test"}, got, cmpopts.IgnoreUnexported(Options{})); diff != "" {
+		t.Errorf("namespaces (-want +got):\n%s", diff)
+	}
+}
+
+func TestValidateNamesTheInvalidFlag(t *testing.T) {
+	tests := []struct{ name, flag, wantErr string }{
+		{"valid namespaces", "--namespaces=prod,test", ""},
+		{"space in the namespaces", "--namespaces=prod, test", `--namespaces: " test" is not the name of a namespace`},
+		{"valid shard", "--shard=blue", ""},
+		{"all shards", "--shard=*", ""},
+		{"upper case in the shard", "--shard=Blue", "--shard=Blue: want at most 63 lower-case letters"},
+		{"shard too long", "--shard=" + strings.Repeat("x", 64), "want at most 63 lower-case letters"},
+		{"shard named like a canary", "--shard=blue-canary", "--shard=blue-canary: want a name that does not end in -canary"},
+		{"shortest idle timeout", "--watch-idle-timeout=3s", ""},
+		{"idle timeout too short", "--watch-idle-timeout=2s", "--watch-idle-timeout=2s: want at least 3s, or 0 for the default"},
+		{"negative idle timeout", "--watch-idle-timeout=-1s", "--watch-idle-timeout=-1s: want at least 3s"},
+		{"shortest Lease", "--leader-elect-lease-duration=5s", ""},
+		{"Lease too short", "--leader-elect-lease-duration=4s", "--leader-elect-lease-duration=4s: want whole seconds, and at least 5s"},
+		{"Lease with a fraction", "--leader-elect-lease-duration=5.9s", "--leader-elect-lease-duration=5.9s: want whole seconds"},
+		{"no workers", "--workers=0", "--workers: want more than 0"},
+		{"no reconcile timeout", "--reconcile-timeout=0", "--reconcile-timeout: want more than 0"},
+		{"no backoff", "--retry-max-delay=0", "--retry-max-delay: want more than 0"},
+		{"no first backoff", "--retry-base-delay=0", "--retry-base-delay: want more than 0"},
+		{"first backoff above the cap", "--retry-base-delay=1m", "--retry-base-delay=1m0s: want at most --retry-max-delay, which is 30s"},
+		{"no share for High", "--queue-share-high=0", "--queue-share-high: want more than 0"},
+		{"no share for Normal", "--queue-share-normal=-1", "--queue-share-normal: want more than 0"},
+		{"no share for Low", "--queue-share-low=0", "--queue-share-low: want more than 0"},
+		{"no shutdown timeout", "--shutdown-timeout=0", "--shutdown-timeout: want more than 0"},
+		{"no canary", "--watch-canary-interval=0", ""},
+		{"unhealthy after two canary writes", "--watch-canary-unhealthy-after=2m", ""},
+		{"unhealthy before two canary writes", "--watch-canary-unhealthy-after=119s", "want at least twice --watch-canary-interval"},
+		{"canary interval too long", "--watch-canary-interval=3m", "=5m0s: want at least twice --watch-canary-interval, which is 3m0s"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			testapi.CheckError(t, "Validate", parseOptions(t, test.flag).Validate(), test.wantErr)
+		})
+	}
+}
+
+func TestQueueFlagsApplyWhereAControllerHasNoSetting(t *testing.T) {
+	o := parseOptions(t, "--retry-base-delay=10s", "--queue-share-high=7", "--queue-share-normal=6", "--queue-share-low=5")
+
+	got := o.QueueOptions(controller.Options{Shares: map[controller.Priority]int{controller.PriorityNormal: 2}})
+
+	want := map[controller.Priority]int{controller.PriorityHigh: 7, controller.PriorityNormal: 2, controller.PriorityLow: 5}
+	if diff := cmp.Diff(want, got.Shares, cmpopts.IgnoreUnexported(Options{})); diff != "" {
+		t.Errorf("shares (-want +got):\n%s", diff)
+	}
+	if delay := got.RateLimiter.When(cache.ObjectName{}); delay < 5*time.Second || delay > 10*time.Second {
+		t.Errorf("got a first backoff of %s, want 10s less the jitter of up to half", delay)
+	}
+}
+
+func TestValidateRejectsAnInvalidName(t *testing.T) {
+	o := parseOptions(t)
+	o.Name = "My Operator"
+
+	testapi.CheckError(t, "Validate", o.Validate(), `Options.Name is "My Operator": want at most 63 lower-case letters`)
+}
+
+func TestLoadConfigRejectsAMissingKubeconfig(t *testing.T) {
+	_, err := parseOptions(t, "--kubeconfig="+filepath.Join(t.TempDir(), "missing")).LoadConfig()
+
+	testapi.CheckError(t, "LoadConfig", err, "load --kubeconfig")
+}
+
+const kubeconfig = `
+apiVersion: v1
+kind: Config
+current-context: test
+contexts: [{name: test, context: {cluster: test, namespace: from-kubeconfig}}]
+clusters: [{name: test, cluster: {server: "https://from-kubeconfig"}}]
+`
+
+func TestLoadConfig(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "kubeconfig")
+	if err := os.WriteFile(file, []byte(kubeconfig), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// Ignore the kubeconfig or the pod that the test runs with.
+	t.Setenv("KUBECONFIG", filepath.Join(t.TempDir(), "missing"))
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+
+	type result struct{ Host, UserAgent, LeaseNamespace string }
+	tests := []struct {
+		name   string
+		args   []string
+		config *rest.Config
+		want   result
+	}{
+		{
+			name: "the kubeconfig gives the server and the namespace",
+			args: []string{"--kubeconfig=" + file},
+			want: result{"https://from-kubeconfig", "test/" + buildVersion(), "from-kubeconfig"},
+		},
+		{
+			name: "a flag overrides the namespace",
+			args: []string{"--kubeconfig=" + file, "--leader-election-namespace=from-flag"},
+			want: result{"https://from-kubeconfig", "test/" + buildVersion(), "from-flag"},
+		},
+		{
+			name:   "Config needs no kubeconfig",
+			config: &rest.Config{Host: "https://from-config"},
+			want:   result{"https://from-config", "test/" + buildVersion(), "default"},
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			o := parseOptions(t, test.args...)
+			o.Config = test.config
+
+			config, err := o.LoadConfig()
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if diff := cmp.Diff(test.want, result{config.Host, config.UserAgent, o.LeaderElectionNamespace}); diff != "" {
+				t.Errorf("config (-want +got):\n%s", diff)
+			}
+			if config == test.config {
+				t.Error("got the caller's Config, want a copy")
+			}
+		})
+	}
+}
+
+func TestOptionsWithOnlyANameAreValid(t *testing.T) {
+	o := &Options{Name: "test"}
+	testapi.CheckError(t, "Validate", o.Validate(), "")
+	if got := o.QueueOptions(controller.Options{}).RateLimiter.When(cache.ObjectName{}); got == 0 {
+		t.Error("QueueOptions: got a backoff of 0")
+	}
+}
+
+func TestQPSLimitsAllClientsTogether(t *testing.T) {
+	tests := []struct {
+		name, qps string
+		want      time.Duration
+	}{
+		{"no limit", "0", 0},
+		{"a burst of 4, then 2 each second", "2", 3 * time.Second},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := parseOptions(t, "--kube-api-qps="+test.qps)
+				o.Config = testapi.Config(testapi.NewServer())
+				config, err := o.LoadConfig()
+				if err != nil {
+					t.Fatal(err)
+				}
+
+				start := time.Now()
+				for n := range 10 { // each with a client of its own
+					testapi.CheckError(t, "a write", testapi.Write(t.Context(), config, fmt.Sprint("config-", n)), "")
+				}
+
+				if got := time.Since(start); got != test.want {
+					t.Errorf("10 writes took %s, want %s", got, test.want)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,102 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// assemblyGracePeriod is how long CheckReadiness waits for a call that might be about to happen,
+// such as the call to Run just after the election.
+const assemblyGracePeriod = 250 * time.Millisecond
+
+// CheckLiveness is the controller's check for /healthz. It returns an error if the reconciles of
+// at least two objects hang, although they have succeeded before, and no other reconcile has ended
+// since they started.
+func (r *Runner) CheckLiveness() error {
+	if r.progress.IsDeadlocked(r.queue.Options().ReconcileTimeout, r.queue.Entries) {
+		return fmt.Errorf("controller %s: several reconciles hang, and none has ended since they started", r.Name())
+	}
+	return nil
+}
+
+// CheckReadiness is the controller's check for /readyz. It returns the error of CheckSync, so a
+// standby is ready too. It also returns an error that names the missing call if the program is
+// assembled in such a way that a leader reconciles nothing:
+//
+//   - The informers have not been started, or have stopped.
+//   - This process is the leader, but Run has not been called. Or Run has returned.
+//   - The workers run and primary objects exist, but no key has ever been enqueued. A predicate
+//     that drops the events of all primary objects has the same effect.
+//
+// CheckReadiness waits for up to 250 milliseconds before it returns one of these errors.
+func (r *Runner) CheckReadiness() error {
+	ctx, cancel := context.WithTimeout(context.Background(), assemblyGracePeriod)
+	defer cancel()
+	var err error
+	poll(ctx, func() bool {
+		err = r.assemblyError()
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
+	return r.CheckSync()
+}
+
+func (r *Runner) assemblyError() error {
+	hasNotStarted := func(i *informer.Informer) bool { return !i.HasStarted() }
+	hasObjects := func(i *informer.Informer) bool { return len(i.Items()) > 0 }
+	switch stopErr := r.stopErr.Load(); {
+	case stopErr != nil:
+		return *stopErr
+	case r.hasLostInformers():
+		return errors.New("the informers have stopped: call Factory.NewScope and Factory.Start with a context that outlasts the Runner")
+	case slices.ContainsFunc(r.required, hasNotStarted):
+		return errors.New("the informers have not started: call Factory.Start")
+	case r.isLeader() && !r.isRunCalled.Load():
+		return errors.New("this process is the leader, but the controller does not run: call Runner.Run after the election")
+	case r.HasStarted() && len(r.queue.Recent()) == 0 && len(r.queue.Entries()) == 0 && slices.ContainsFunc(r.primary, hasObjects):
+		return errors.New("no key has been enqueued: call AddEventHandler on the primary informer, with EnqueueSelf of the Runner's queue")
+	}
+	return nil
+}
+
+// hasLostInformers reports whether a scope of the controller has ended, or whether a Factory has
+// stopped and has therefore removed its informers from the scope.
+func (r *Runner) hasLostInformers() bool {
+	return r.scope.Context().Err() != nil || len(r.scope.Informers()) < r.informersInScope ||
+		r.primarySource != nil && r.primarySource.Scope().Context().Err() != nil
+}
+
+// CheckSync returns an error until the caches have synced for at least one namespace. Once it has
+// returned nil, it always returns nil, so a later failure of a cache does not affect readiness.
+func (r *Runner) CheckSync() error {
+	if r.hasSynced.Load() {
+		return nil
+	}
+	err := r.syncError()
+	if err == nil {
+		r.hasSynced.Store(true)
+	}
+	return err
+}
+
+// syncError returns nil if the controller's caches have synced for at least one namespace.
+// Otherwise it returns an error that names a cache that is not ready. One namespace is enough,
+// because a deleted namespace or a missing RoleBinding must not block the other namespaces or a
+// rollout of this process.
+func (r *Runner) syncError() error {
+	for _, i := range r.required {
+		if i.Namespace() != corev1.NamespaceAll && informer.SyncError(i.Namespace(), r.required...) == nil {
+			return nil
+		}
+	}
+	return informer.SyncError(corev1.NamespaceAll, r.required...)
+}

@@ -1,0 +1,82 @@
+package process
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/apis"
+)
+
+// Sharding works the same way as in Flux. Objects are assigned to shards by a label, and the API
+// server filters them with a label selector. Each shard is a separate Deployment with its own
+// Leases. Shards do not coordinate with each other. To move an object to another shard, change its
+// label.
+
+// allShards is the value of Options.Shard that selects all objects, regardless of their shard
+// label.
+const allShards = "*"
+
+func isNamedShard(shard string) bool { return shard != "" && shard != allShards }
+
+// ShardSelector returns the label selector that matches the objects of this process's shard. Use it
+// as shared.FactoryOptions.ShardLabelSelector.
+func (o *Options) ShardSelector() string {
+	switch o.Shard {
+	case allShards:
+		return ""
+	case "":
+		return "!" + apis.ShardLabel
+	}
+	return apis.ShardLabel + "=" + o.Shard
+}
+
+// MetricLabels returns the labels that all metrics of this process should have. That is the label
+// "shard" if o.Shard names a shard.
+func (o *Options) MetricLabels() map[string]string {
+	if isNamedShard(o.Shard) {
+		return map[string]string{"shard": o.Shard}
+	}
+	return nil
+}
+
+// Lease returns the namespace and name of the leader election Lease for the given shard. Pass
+// o.Shard for the Lease of this process. Call LoadConfig first, which defaults the namespace.
+func (o *Options) Lease(shard string) cache.ObjectName {
+	if isNamedShard(shard) {
+		return cache.NewObjectName(o.LeaderElectionNamespace, o.Name+"-shard-"+shard)
+	}
+	return cache.NewObjectName(o.LeaderElectionNamespace, o.Name)
+}
+
+// Selection returns the flags that decide which objects this process reconciles, in a form that
+// does not depend on the order of the namespaces. Use it as election.Options.Selection.
+func (o *Options) Selection() string {
+	namespaces := slices.Compact(slices.Sorted(slices.Values(o.Namespaces)))
+	return "--namespaces=" + strings.Join(namespaces, ",") + " --shard=" + o.Shard
+}
+
+// LeaseLabels returns the labels for the leader election Lease of a process that reconciles the
+// given resources. kubectl steadwatch uses them to find the leader that reconciles an object, and
+// the port of its debug endpoints.
+func (o *Options) LeaseLabels(reconciled ...schema.GroupVersionResource) map[string]string {
+	// The error is ignored, because an empty address is allowed and Serve reports an invalid
+	// address.
+	_, debugPort, _ := net.SplitHostPort(o.DebugAddress)
+	labels := map[string]string{"steadwatch.tejo.dev/manager": o.Name, "steadwatch.tejo.dev/debug-port": debugPort}
+	if isNamedShard(o.Shard) {
+		labels[apis.ShardLabel] = o.Shard
+	}
+	for _, resource := range reconciled {
+		// Skip an invalid label. It would make every renewal fail, and the Lease would be lost.
+		if key := cmp.Or(resource.Group, "core") + "/" + resource.Resource; len(validation.IsQualifiedName(key)) == 0 {
+			labels[key] = "reconciled"
+		}
+	}
+	return labels
+}
