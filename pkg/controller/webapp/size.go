@@ -31,13 +31,13 @@ const (
 	maxMetadataEntries = 1000
 )
 
-// tooLargeKey is the annotation under which trimWebApp caches the message for a WebApp that exceeds
+// tooLargeKey is the annotation under which Trim caches the message for a WebApp that exceeds
 // a limit. The API server rejects this key, so a stored WebApp never has the annotation.
 const tooLargeKey = "too large"
 
-// trimWebApp is the informer transform for WebApps. If a WebApp is too large, trimWebApp drops its
-// spec, and all metadata that is not needed to report the problem.
-func trimWebApp(o informer.Object) {
+// Trim is the informer transform for WebApps. It drops the managedFields. If a WebApp is too large,
+// Trim also drops its spec, and all metadata that is not needed to report the problem.
+func Trim(o informer.Object) {
 	app := o.(*v1alpha1.WebApp)
 	app.ManagedFields = nil
 	err := checkSize(app)

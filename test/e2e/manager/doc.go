@@ -1,2 +1,2 @@
-// Package manager tests pkg/manager and the process cmd/controller on a real API server.
+// Package manager tests the two assemblies of pkg/process, pkg/manager and cmd/controller, on a real API server.
 package manager
