@@ -16,7 +16,7 @@ func TestExcerptsMatchTheExamples(t *testing.T) {
 		read(t, "../pkg/controller/applicationroute/dependencies.go")
 	for _, page := range []string{
 		"tutorials/*.md", "guides/by-hand.md", "guides/caches.md", "guides/children.md", "guides/deploy-an-operator.md",
-		"guides/external-system.md", "guides/platforms.md", "guides/sweep.md",
+		"guides/embed.md", "guides/external-system.md", "guides/platforms.md", "guides/sweep.md",
 	} {
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
 		if len(blocks) == 0 {

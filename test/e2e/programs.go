@@ -56,6 +56,7 @@ var (
 	controllerProgram = &program{module: "../../..", pkg: "./cmd/controller"}
 	pluginProgram     = &program{module: "../../..", pkg: "./cmd/kubectl-steadwatch"}
 	byHandProgram     = &program{module: "../../../examples", pkg: "./byhand-hardened"}
+	embeddedProgram   = &program{module: "../../../examples", pkg: "./embedded"}
 	kustomizeProgram  = &program{module: "../../../hack/tools", pkg: "sigs.k8s.io/kustomize/kustomize/v5"}
 )
 
@@ -67,6 +68,9 @@ func PluginBinary(t testing.TB) string { return pluginProgram.path(t) }
 
 // ByHandBinary builds the example byhand-hardened and returns the path of the binary.
 func ByHandBinary(t testing.TB) string { return byHandProgram.path(t) }
+
+// EmbeddedBinary builds the example embedded and returns the path of the binary.
+func EmbeddedBinary(t testing.TB) string { return embeddedProgram.path(t) }
 
 // path builds the program on first use and returns the path of the binary.
 func (p *program) path(t testing.TB) string {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
@@ -12,13 +13,20 @@ import (
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
-func TestExampleSurvivesFaults(t *testing.T) {
+// startControlPlane returns a fixture with the CRD of Foo, and the config of an example's service account.
+func startControlPlane(t *testing.T, example, serviceAccount string) (*e2e.Fixture, *rest.Config) {
 	config := e2e.ControlPlaneConfig()
 	config.CRDs = []string{"../../../examples/manifests/crd/example.com_foos.yaml"}
 	f := e2e.NewFixture(t, controlplane.ForTest(t, config))
-	f.Must(f.ControlPlane.ApplyFile(t.Context(), "../../../examples/byhand-hardened/rbac.yaml"))
-	account, err := f.ControlPlane.ServiceAccountConfig(t.Context(), "default", "foo-controller")
+	f.Must(f.ControlPlane.ApplyFile(t.Context(), "../../../examples/"+example+"/rbac.yaml"))
+	account, err := f.ControlPlane.ServiceAccountConfig(t.Context(), "default", serviceAccount)
 	f.Must(err)
+	return f, account
+}
+
+func TestExampleSurvivesFaults(t *testing.T) {
+	t.Parallel()
+	f, account := startControlPlane(t, "byhand-hardened", "foo-controller")
 	proxy := f.StartProxy(account)
 	start := func() (_ *e2e.Process, url string) {
 		address := e2e.FreeAddress(t)

@@ -1,3 +1,3 @@
-// Package byhand tests the example examples/byhand-hardened, which runs Steadwatch's
-// ListerWatcher, rate limiter and canary under client-go's own informer and leader election.
+// Package byhand tests the examples that keep their own main and client-go's leader election:
+// examples/byhand-hardened and examples/embedded.
 package byhand
