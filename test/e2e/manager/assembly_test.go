@@ -35,8 +35,8 @@ type surface struct {
 
 // A setup is a way to run the controllers.
 type setup struct {
-	name, shard string
-	flags       []string
+	name, shard, metricLabels string
+	flags                     []string
 
 	wantHealthz string
 	// wantMetrics lists the metrics that only some setups have.
@@ -66,7 +66,7 @@ var setups = []setup{
 		wantOtherShard: `blocked: it belongs to shard "green", which is not running`,
 	},
 	{
-		name: "with a shard", shard: "blue", flags: []string{"--shard=blue"},
+		name: "with a shard", shard: "blue", metricLabels: `{shard="blue"}`, flags: []string{"--shard=blue"},
 		wantHealthz: "[+]leader-election ok\n[+]watches ok\n[+]reconciles ok\nhealthz check passed\n",
 		wantMetrics: []string{"steadwatch_canary_last_observed_timestamp_seconds"},
 		wantLeases: map[string]map[string]string{
@@ -196,6 +196,9 @@ func (s setup) observe(t *testing.T, start func(*e2e.Fixture, ...string) *e2e.Pr
 	f.WaitForResponse("http://"+p.DebugAddress+"/debug/pipeline?kind=webapp", "PATCH deployments/web 200")
 	f.WaitForResponse("http://"+p.DebugAddress+"/debug/queue", "applicationroutes.networking.tejo.dev")
 
+	if len(s.wantLeases) > 0 {
+		f.WaitForCanary(p.MetricsAddress, s.metricLabels)
+	}
 	got.Healthz = e2e.HTTPGet("http://" + p.HealthAddress + "/healthz?verbose")
 	got.Readyz = e2e.HTTPGet("http://" + p.HealthAddress + "/readyz?verbose")
 	got.Metrics = stableSeries(f.WaitForResponse("http://"+p.MetricsAddress+"/metrics", slices.Concat(commonMetrics, s.wantMetrics)...))

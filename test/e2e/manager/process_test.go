@@ -1,6 +1,8 @@
 package manager
 
 import (
+	"fmt"
+	"net"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -73,6 +75,22 @@ func TestFormerLeaderWritesNothing(t *testing.T) {
 		t.Errorf("the former leader has exited with %v, want a failure with \"leader election lost\" in its log", err)
 	}
 	f.WaitForDeployment("as the next leader has left it", e2e.HasImage("web:2"))
+}
+
+func TestErrorAtTheStartEndsTheProcess(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	f.Must(err)
+	defer taken.Close()
+	for flag, want := range map[string]string{
+		"--kubeconfig=" + t.TempDir() + "/missing":        "load --kubeconfig",
+		"--metrics-bind-address=" + taken.Addr().String(): "address already in use",
+	} {
+		p := f.RunBinary(f.ControlPlane.KubeconfigFile(), flag)
+		f.Check("the exit with "+flag, e2e.Equal(fmt.Sprint(p.WaitForExit()), "exit status 1"))
+		f.Check("the log with "+flag, e2e.Contains(p.Log(), "Exiting because of an error", want))
+	}
 }
 
 func TestBadFlags(t *testing.T) {
