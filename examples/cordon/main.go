@@ -5,10 +5,12 @@ package main
 import (
 	"context"
 	"flag"
+	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
@@ -49,7 +51,9 @@ type nodeController struct {
 // setUp requests the Node informer and registers the event handler that adds keys to queue. It
 // returns the informer and the reconcile function.
 func (c *nodeController) setUp(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
-	options := shared.Options{LabelSelector: "example.com/maintenance"}
+	// Most of a Node is its list of images, so cache only what is read. The conditions are for the
+	// metrics and for explain.
+	options := shared.Options{LabelSelector: "example.com/maintenance", Fields: []string{"spec.unschedulable", "status.conditions"}}
 	nodes := shared.ClusterWide[*corev1.Node](scope, corev1.SchemeGroupVersion.WithResource("nodes"), options)
 	nodes.AddEventHandler(queue.EnqueueSelf())
 	c.nodes = corelisters.NewNodeLister(nodes.GetIndexer())
@@ -66,8 +70,9 @@ func (c *nodeController) reconcile(ctx context.Context, key cache.ObjectName) (c
 	case node.Spec.Unschedulable:
 		return controller.Result{}, nil
 	}
-	node = node.DeepCopy() // the original belongs to the cache
-	node.Spec.Unschedulable = true
-	_, err = c.kube.CoreV1().Nodes().Update(ctx, node, metav1.UpdateOptions{})
+	// The cached Node lacks most fields, so the API server would refuse an Update. The
+	// resourceVersion makes the patch fail if the cached Node is stale.
+	patch := fmt.Appendf(nil, `{"metadata": {"resourceVersion": %q}, "spec": {"unschedulable": true}}`, node.ResourceVersion)
+	_, err = c.kube.CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType, patch, metav1.PatchOptions{})
 	return controller.Result{}, err // an error requeues the key with backoff
 }

@@ -1,21 +1,36 @@
 package informer
 
 import (
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/runtime"
+
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
 )
 
-// alwaysKept lists the fields that an informer keeps in addition to Options.Fields. These are all
+// alwaysKept lists the fields that an informer decodes in addition to Options.Fields. These are all
 // fields of the metadata except the annotations and the managedFields, which are usually large.
 var alwaysKept = []string{
 	"metadata.name", "metadata.generateName", "metadata.namespace", "metadata.selfLink", "metadata.uid",
 	"metadata.resourceVersion", "metadata.generation", "metadata.creationTimestamp", "metadata.deletionTimestamp",
 	"metadata.deletionGracePeriodSeconds", "metadata.labels", "metadata.ownerReferences", "metadata.finalizers",
 }
+
+// partialMark is the generateName of every object that Options.Fields has made incomplete. The API
+// server refuses to store an object whose generateName contains a slash, and quotes the value in
+// its error. All objects share this string, so the mark needs no memory.
+const partialMark = "the informer's option Fields has left out fields: write with Patch/Apply"
+
+const generateNamePath = "metadata.generateName"
+
+// flowControlPackages is the prefix of the Go packages of FlowSchema and
+// PriorityLevelConfiguration. The API server ignores the metadata in an update of their status, and
+// so ignores partialMark. An informer therefore always keeps their whole status.
+const flowControlPackages = "k8s.io/api/flowcontrol/"
 
 // newMask returns the mask for Options.Fields in objects of the given struct type. It returns nil,
 // which selects everything, if fields is empty.
@@ -26,6 +41,13 @@ func newMask(objectType reflect.Type, fields []string) (wire.Mask, error) {
 	if !isBuiltIn(objectType) {
 		return nil, fmt.Errorf("the option Fields works only for the Go types of k8s.io/api, and not for %v: "+
 			"use a Transform, or a slimmer Go type that has only the fields that you read", objectType)
+	}
+	if slices.Contains(fields, generateNamePath) {
+		return nil, fmt.Errorf("invalid Fields: %q cannot be cached, because it holds the mark that makes Update refuse a partial object: "+
+			"remove the path, and let a Transform copy the value to a label or an annotation", generateNamePath)
+	}
+	if strings.HasPrefix(objectType.PkgPath(), flowControlPackages) {
+		fields = slices.Concat(fields, []string{"status"})
 	}
 	mask := wire.Mask{}
 	for _, path := range slices.Concat(alwaysKept, fields) {
@@ -42,10 +64,31 @@ func newMask(objectType reflect.Type, fields []string) (wire.Mask, error) {
 // Transform removes.
 func (i *Informer) CheckFields(paths ...string) error {
 	d := i.source.decoder
-	omitted := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !d.mask.Omits(d.objectType, path) })
+	omitted := slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
+		isMarked := d.mask != nil && path == generateNamePath
+		return !isMarked && !d.mask.Omits(d.objectType, path)
+	})
 	if len(omitted) > 0 {
 		return fmt.Errorf("the informer for %v does not cache %s: extend its option Fields",
 			i.Resource().GroupResource(), strings.Join(omitted, " and "))
 	}
 	return nil
+}
+
+// AsCached returns a copy of o as the informer would cache it if a watch delivered o. The copy has
+// the informer's Go type, and has passed through Options.Fields and the transforms. If o cannot be
+// decoded into that type, or if a transform fails, the result is an *UndecodableError.
+//
+// A unit test that fills a cache through GetIndexer calls AsCached, so that it sees the same fields
+// as production. AsCached returns an error only if o cannot be encoded as JSON.
+func (i *Informer) AsCached(o Object) (Object, error) {
+	if undecodable, ok := o.(*UndecodableError); ok {
+		return undecodable.DeepCopyObject().(Object), nil
+	}
+	data, err := json.Marshal(o)
+	if err != nil {
+		return nil, fmt.Errorf("encode %s: %w", o.GetName(), err)
+	}
+	raw := wire.Raw{Encoding: wire.EncodingOf(runtime.ContentTypeJSON), Data: data}
+	return i.source.decoder.transform(i.source.decoder.decode(raw), raw), nil
 }

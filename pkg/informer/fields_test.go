@@ -31,6 +31,7 @@ func TestInvalidFieldsAreRefused(t *testing.T) {
 		{&corev1.Pod{}, "spec.containers[0].image", `Pod.spec has no field "containers[0]"`},
 		{&corev1.Pod{}, "metadata.annotations.team", "Pod.metadata.annotations has no fields to choose from: end the path there"},
 		{&corev1.Pod{}, "status.startTime.seconds", "Pod.status.startTime has no fields to choose from"},
+		{&corev1.Pod{}, "metadata.generateName", "let a Transform copy the value"},
 		{&slimPod{}, "spec", alternatives},
 		{&Widget{}, "spec", alternatives},
 		{&unstructured.Unstructured{}, "spec", alternatives},
@@ -45,13 +46,38 @@ func TestInvalidFieldsAreRefused(t *testing.T) {
 }
 
 // This test fails if Kubernetes adds a field to the metadata.
-func TestFieldsKeepAllMetadataButAnnotationsAndManagedFields(t *testing.T) {
+func TestFieldsKeepAllMetadataButAnnotationsManagedFieldsAndGenerateName(t *testing.T) {
 	i := newTestInformer[*corev1.ConfigMap](t, &rest.Config{}, configMaps, Options{Fields: []string{"data"}})
 	for f := range reflect.TypeFor[metav1.ObjectMeta]().Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		err := i.CheckFields("metadata." + name)
-		if wantErr := name == "annotations" || name == "managedFields"; (err != nil) != wantErr {
+		if wantErr := name == "annotations" || name == "managedFields" || name == "generateName"; (err != nil) != wantErr {
 			t.Errorf("metadata.%s: got the error %v, want one: %t", name, err, wantErr)
+		}
+	}
+}
+
+func TestEveryPartialObjectIsMarked(t *testing.T) {
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "a-1", GenerateName: "a-"}}
+	copyToLabel := func(o Object) {
+		o.(*corev1.Secret).ObjectMeta = metav1.ObjectMeta{Name: o.GetName(), Labels: map[string]string{"prefix": o.GetGenerateName()}}
+	}
+	for _, test := range []struct {
+		reason                      string
+		options                     Options
+		wantGenerateName, wantLabel string
+	}{
+		{"a whole object has no mark", Options{}, "a-", ""},
+		{"a partial object has the mark", Options{Fields: []string{"type"}}, partialMark, ""},
+		{"the whole metadata does not remove the mark", Options{Fields: []string{"metadata"}}, partialMark, ""},
+		{"a transform sees the real value, and cannot remove the mark",
+			Options{Fields: []string{"type"}, Transform: copyToLabel}, partialMark, "a-"},
+	} {
+		i := newTestInformer[*corev1.Secret](t, &rest.Config{}, corev1.SchemeGroupVersion.WithResource("secrets"), test.options)
+		got, err := i.AsCached(secret)
+		if err != nil || got.GetGenerateName() != test.wantGenerateName || got.GetLabels()["prefix"] != test.wantLabel {
+			t.Errorf("%s: got %v and the error %v, want the generateName %q and the label %q",
+				test.reason, got, err, test.wantGenerateName, test.wantLabel)
 		}
 	}
 }

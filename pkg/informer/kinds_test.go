@@ -32,6 +32,31 @@ func TestBuiltInKindPrefersProtobufAndAcceptsJSON(t *testing.T) {
 	})
 }
 
+// A slim type inherits the protobuf methods of its ObjectMeta, which would decode a whole ConfigMap as metadata.
+func TestSlimTypeForABuiltInKindRequestsOnlyJSON(t *testing.T) {
+	type slimConfigMap struct {
+		metav1.PartialObjectMetadata
+		Data map[string]string `json:"data"`
+	}
+	synctest.Test(t, func(t *testing.T) {
+		const item = `{"metadata":{"name":"a","namespace":"n","resourceVersion":"9"},"data":{"k":"v"}}`
+		server := newFakeServer(t, always(listOf("v1", "ConfigMapList", 10, item)))
+		i := newTestInformer[*slimConfigMap](t, server.config(), configMaps, Options{})
+		i.start()
+
+		server.wantRequests(listRequest, 1)
+		server.wantRequests(watchRequest, 1)
+		for _, r := range server.received(listRequest, watchRequest) {
+			if got := r.Header.Get("Accept"); strings.Contains(got, "protobuf") {
+				t.Errorf("got a %s that accepts %q, want only JSON", kindOf(r.Request), got)
+			}
+		}
+		if got := i.mustGet("a").Data["k"]; got != "v" {
+			t.Errorf("got %q in the ConfigMap, want v", got)
+		}
+	})
+}
+
 func TestMetadataInformerRequestsOnlyMetadata(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		item := func(name string, version int) string {

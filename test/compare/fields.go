@@ -108,6 +108,7 @@ func runFields(name string) {
 	for _, key := range slices.Sorted(slices.Values(pods.GetStore().ListKeys())) {
 		o, _, err := pods.GetStore().GetByKey(key)
 		check(err)
+		o.(metav1.Object).SetGenerateName("") // Fields replaces it with a mark
 		digest.Write(must(o.(interface{ Marshal() ([]byte, error) }).Marshal()))
 	}
 	fmt.Printf("%d %x\n", stats.HeapAlloc, digest.Sum(nil))

@@ -110,6 +110,7 @@ func TestOwnWriteIsCachedWithTheSameFieldsAsFromAWatch(t *testing.T) {
 				Containers: []corev1.Container{{Image: "a"}}, Volumes: []corev1.Volume{{VolumeSource: pod.Spec.Volumes[0].VolumeSource}},
 			}}
 			want.Annotations, want.ManagedFields = nil, nil
+			want.GenerateName = "the informer's option Fields has left out fields: write with Patch/Apply"
 			for source, pods := range map[string]*shared.Informer[*corev1.Pod]{"the write": written, "the watch": watched} {
 				poll.Eventually(t, "the Pod from "+source, func() error {
 					if got, err := pods.Get(cache.MetaObjectToName(created)); !reflect.DeepEqual(got, want) {

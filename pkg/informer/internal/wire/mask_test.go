@@ -34,6 +34,53 @@ func newMask(t *testing.T, objectType reflect.Type, paths ...string) Mask {
 	return mask
 }
 
+// Random paths rarely reach deeply nested fields. This test selects each field of each struct type alone, once.
+func TestMaskSelectsEveryField(t *testing.T) {
+	filler := fuzzer.FuzzerFor(fuzzer.MergeFuzzerFuncs(metafuzzer.Funcs, validJSON), rand.NewSource(1), scheme.Codecs).
+		NilChance(0).NumElements(1, 1)
+	seen, count := map[reflect.Type]bool{}, 0
+	for _, objectType := range objectTypes() {
+		if !strings.HasPrefix(objectType.PkgPath(), "k8s.io/api/") {
+			continue
+		}
+		newObject := func() runtime.Object { return reflect.New(objectType).Interface().(runtime.Object) }
+		original := newObject()
+		filler.Fill(original)
+		raw := Raw{Encoding: protobufEncoding{}, Data: must(original.(protobufMessage).Marshal())}
+		var visit func(reflect.Type, string)
+		visit = func(fieldType reflect.Type, prefix string) {
+			for fieldType.Kind() == reflect.Pointer || fieldType.Kind() == reflect.Slice || fieldType.Kind() == reflect.Map {
+				fieldType = fieldType.Elem()
+			}
+			if seen[fieldType] {
+				return
+			}
+			seen[fieldType] = true
+			fields := jsonFields(fieldType)
+			for _, name := range slices.Sorted(maps.Keys(fields)) {
+				path, mask := prefix+name, Mask{}
+				count++
+				if err := mask.Add(objectType, path); err != nil {
+					t.Errorf("%v: %v", objectType, err)
+					continue
+				}
+				got, want := newObject(), newObject()
+				if err := mask.Unmarshal(raw, got); err != nil || raw.Unmarshal(want) != nil {
+					t.Errorf("%v %s: %v", objectType, path, err)
+				}
+				if trim(reflect.ValueOf(want), "", []string{path}); !reflect.DeepEqual(got, want) {
+					t.Errorf("%v %s (-want +got):\n%.900s", objectType, path, diff.Diff(want, got))
+				}
+				visit(fields[name], path+".")
+			}
+		}
+		visit(objectType, "")
+	}
+	if count < 1000 {
+		t.Errorf("got %d paths in %d types, want thousands", count, len(seen))
+	}
+}
+
 func TestMaskAgreesWithTrimming(t *testing.T) { testMaskAgreesWithTrimming(t, 1) }
 
 // Random objects of every built-in kind are decoded with random paths, from each form in which the API server sends them.
