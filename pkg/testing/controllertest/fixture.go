@@ -2,16 +2,19 @@ package controllertest
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+	"github.com/steadwatch/steadwatch/pkg/internal/writes"
 	"github.com/steadwatch/steadwatch/pkg/manager"
 )
 
@@ -37,12 +40,17 @@ func NewFixture(t testing.TB, setup manager.SetupFunc) *Fixture {
 	if err := errors.Join(cmp.Or(err, c.Validate()), scope.Err(), queue.Validate()); err != nil {
 		t.Fatalf("set up the controller: %v", err)
 	}
-	return &Fixture{Reconcile: c.SkipPaused("test", &record.FakeRecorder{}), t: t, scope: scope}
+	skipPaused := c.SkipPaused("test", &record.FakeRecorder{})
+	reconcile := func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+		return skipPaused(writes.ResetFailures(ctx), key)
+	}
+	return &Fixture{Reconcile: reconcile, t: t, scope: scope}
 }
 
 // AddToCache stores a copy of the object in each informer of the resource, and replaces an earlier
-// version of the object. It applies no selectors, Fields or transforms, and calls no event
-// handlers. It fails the test if the controller has no informer for the resource.
+// version of the object. It applies the informer's Fields and transforms, so the controller reads
+// the same fields as in production. It applies no selectors, and calls no event handlers. It fails
+// the test if the controller has no informer for the resource.
 func (f *Fixture) AddToCache(resource schema.GroupVersionResource, object informer.Object) {
 	f.t.Helper()
 	found := false
@@ -51,7 +59,11 @@ func (f *Fixture) AddToCache(resource schema.GroupVersionResource, object inform
 			continue
 		}
 		found = true
-		if err := i.GetIndexer().Add(object.DeepCopyObject()); err != nil {
+		cached, err := i.AsCached(object)
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		if err := i.GetIndexer().Add(cached); err != nil {
 			f.t.Fatal(err)
 		}
 	}

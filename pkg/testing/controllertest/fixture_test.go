@@ -2,6 +2,7 @@ package controllertest
 
 import (
 	"context"
+	"fmt"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -10,7 +11,9 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+	"github.com/steadwatch/steadwatch/pkg/internal/writes"
 	"github.com/steadwatch/steadwatch/pkg/manager"
 )
 
@@ -31,6 +34,56 @@ func TestFixtureSkipsAPausedObjectOnlyIfTheControllerIsPausable(t *testing.T) {
 
 		if got, err := f.Reconcile(t.Context(), cache.ObjectName{Name: "a"}); got.Reason != want || err != nil {
 			t.Errorf("with Pausable=%t: got %q and the error %v, want %q", pausable, got.Reason, err, want)
+		}
+	}
+}
+
+func TestAddToCacheAppliesFieldsAndTransforms(t *testing.T) {
+	resource := corev1.SchemeGroupVersion.WithResource("pods")
+	var whole, partial, transformed *shared.Informer[*corev1.Pod]
+	var metadata *shared.Informer[*metav1.PartialObjectMetadata]
+	f := NewFixture(t, func(scope *shared.Scope, _ *controller.Queue) (manager.Controller, error) {
+		whole = shared.Namespaced[*corev1.Pod](scope, resource, shared.Options{})
+		partial = shared.Namespaced[*corev1.Pod](scope, resource, shared.Options{Fields: []string{"spec.schedulerName"}})
+		transformed = shared.Namespaced[*corev1.Pod](scope, resource,
+			shared.Options{Transform: func(o informer.Object) { o.(*corev1.Pod).Spec.HostNetwork = false }})
+		metadata = shared.Namespaced[*metav1.PartialObjectMetadata](scope, resource, shared.Options{})
+		return manager.Controller{Reconcile: func(context.Context, cache.ObjectName) (controller.Result, error) {
+			return controller.Result{}, nil
+		}}, nil
+	})
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "a"},
+		Spec:       corev1.PodSpec{HostNetwork: true, SchedulerName: "ours"},
+	}
+
+	f.AddToCache(resource, pod)
+
+	for name, pods := range map[string]*shared.Informer[*corev1.Pod]{"whole": whole, "partial": partial, "transformed": transformed} {
+		got, err := pods.Get(cache.MetaObjectToName(pod))
+		if want := pods == whole; err != nil || got.Spec.HostNetwork != want || got.Spec.SchedulerName != "ours" {
+			t.Errorf("%s: got %v and the error %v, want the scheduler, and hostNetwork=%t", name, got, err, want)
+		}
+	}
+	if _, err := metadata.Get(cache.MetaObjectToName(pod)); err != nil {
+		t.Errorf("the metadata informer: got the error %v, want the Pod's metadata", err)
+	}
+	if !pod.Spec.HostNetwork {
+		t.Error("AddToCache has modified its argument")
+	}
+}
+
+func TestEachReconcileOfTheFixtureKnowsOnlyItsOwnFailedWrites(t *testing.T) {
+	f := NewFixture(t, func(*shared.Scope, *controller.Queue) (manager.Controller, error) {
+		return manager.Controller{Reconcile: func(ctx context.Context, _ cache.ObjectName) (controller.Result, error) {
+			before := writes.HasFailed(ctx)
+			writes.RecordFailure(ctx)
+			return controller.Result{Reason: fmt.Sprint(before, writes.HasFailed(ctx))}, nil
+		}}, nil
+	})
+	for range 2 {
+		if got, _ := f.Reconcile(t.Context(), cache.ObjectName{}); got.Reason != "false true" {
+			t.Errorf("got a failure before and after the write: %s, want false true", got.Reason)
 		}
 	}
 }

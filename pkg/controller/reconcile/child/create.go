@@ -20,6 +20,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/internal/writes"
 )
 
 // Create creates a copy of child, with a controller owner reference and the owner's shard label
@@ -39,19 +40,16 @@ import (
 // If Create returns an error, the child is nil.
 func (s *Set[T]) Create(ctx context.Context, owner metav1.Object, child T) (T, error) {
 	result, err := s.tryCreate(ctx, owner, child)
-	return s.finishWrite(owner, child, result, err)
+	return finishWrite(ctx, result, err)
 }
 
-// finishWrite records whether the write of a child has failed, so that Prune can take that into
-// account. It returns the results for the caller. A generated client returns an empty object
+// finishWrite records a failed write of a child, so that Prune deletes nothing in the remainder of
+// the reconcile. It returns the results for the caller. A generated client returns an empty object
 // together with an error. finishWrite replaces that object with nil, so that no caller mistakes it
 // for the child.
-func (s *Set[T]) finishWrite(owner, desired metav1.Object, result T, err error) (none T, _ error) {
-	name := cache.NewObjectName(cmp.Or(desired.GetNamespace(), owner.GetNamespace()), desired.GetName())
-	if s.isClusterScoped {
-		name.Namespace = ""
-	}
-	if s.failed.record(owner, name, err); err != nil {
+func finishWrite[T informer.Type](ctx context.Context, result T, err error) (none T, _ error) {
+	if err != nil {
+		writes.RecordFailure(ctx)
 		return none, err
 	}
 	return result, nil
@@ -181,7 +179,7 @@ func (s *Set[T]) checkNotTerminating(child metav1.Object) error {
 }
 
 // rememberedOwners is the maximum number of owners for which a Set remembers the children that it
-// has created, or has failed to write.
+// has created.
 const rememberedOwners = 1000
 
 // creations records, for each owner, the names of the children that a Set created. Set.create uses

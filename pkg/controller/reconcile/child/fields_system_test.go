@@ -18,6 +18,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
+	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 	"github.com/steadwatch/steadwatch/pkg/testing/poll"
@@ -132,5 +133,35 @@ func TestRetainedFieldMustBeCached(t *testing.T) {
 	const want = "Options.Retain: the informer for secrets does not cache data.tls.key: extend its option Fields"
 	if err := scope.Err(); !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("got the error %v, want %s", err, want)
+	}
+}
+
+// kubectl apply copies the data of a Secret into an annotation.
+func TestSetCachesForeignAnnotationsOnlyIfFieldsAsksForThem(t *testing.T) {
+	stranger := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "prod", Name: "stranger", Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: `{"data": "swordfish"}`},
+	}}
+	addLabel := func(o informer.Object) { o.SetLabels(map[string]string{"transformed": "true"}) }
+	for _, test := range []struct {
+		options shared.Options
+		want    bool
+	}{
+		{shared.Options{Fields: []string{"type"}}, false},
+		{shared.Options{Fields: []string{"type"}, Transform: addLabel}, false},
+		{shared.Options{Fields: []string{"metadata.annotations"}}, true},
+		{shared.Options{Fields: []string{"metadata"}}, true},
+	} {
+		_, owner := setUpOwner[object](t, "Widget")
+		set := child.NewSet(owner, secrets, fake.NewClientset().CoreV1().Secrets, child.Options{Informer: test.options})
+
+		cached, err := set.Informer().Informers()[0].AsCached(stranger)
+
+		mustSucceed(t, err)
+		if got := strings.Contains(fmt.Sprint(cached), "swordfish"); got != test.want {
+			t.Errorf("with the Fields %q: got the data in the cache: %t, want %t", test.options.Fields, got, test.want)
+		}
+		if got, want := len(cached.GetLabels()) > 0, test.options.Transform != nil; got != want {
+			t.Errorf("with the Fields %q: got a call of the transform: %t, want %t", test.options.Fields, got, want)
+		}
 	}
 }

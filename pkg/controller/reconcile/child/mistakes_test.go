@@ -1,11 +1,14 @@
 package child_test
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -14,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
@@ -87,65 +91,71 @@ func TestPruneAfterAFailedWrite(t *testing.T) {
 	named := func(name string) *corev1.Secret {
 		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: name}}
 	}
-	first := &metav1.ObjectMeta{Namespace: "prod", Name: "owner", UID: "owner", Generation: 1}
-	second := &metav1.ObjectMeta{Namespace: "prod", Name: "owner", UID: "owner", Generation: 2}
+	owner := &metav1.ObjectMeta{Namespace: "prod", Name: "owner", UID: "owner", Generation: 1}
+	var ctx context.Context // of the current reconcile
+	var otherSet secretSet
 	// The API server is unavailable for a configuration with this label.
 	failing := map[string]string{"fails": "true"}
 	apply := func(s secretSet, name string, labels map[string]string) *corev1.Secret {
-		result, _ := s.Apply(t.Context(), first, corev1ac.Secret(name, "").WithLabels(labels))
+		result, _ := s.Apply(ctx, owner, corev1ac.Secret(name, "").WithLabels(labels))
 		return result
 	}
 	for name, test := range map[string]struct {
 		reconcile   func(secretSet) error
 		wantDeleted []string // nil if Prune must return an error
 	}{
-		"the result is passed on": {reconcile: func(s secretSet) error { return s.Prune(t.Context(), first, apply(s, "a", failing)) }},
-		"the result is deleted":   {reconcile: func(s secretSet) error { return s.Delete(t.Context(), apply(s, "a", failing)) }},
-		"an empty result":         {reconcile: func(s secretSet) error { return s.Prune(t.Context(), first, &corev1.Secret{}) }},
+		"the result is passed on": {reconcile: func(s secretSet) error { return s.Prune(ctx, owner, apply(s, "a", failing)) }},
+		"the result is deleted":   {reconcile: func(s secretSet) error { return s.Delete(ctx, apply(s, "a", failing)) }},
+		"an empty result":         {reconcile: func(s secretSet) error { return s.Prune(ctx, owner, &corev1.Secret{}) }},
 		"the child is left out": {reconcile: func(s secretSet) error {
 			apply(s, "a", failing)
-			return s.Prune(t.Context(), first, apply(s, "old", nil))
+			return s.Prune(ctx, owner, apply(s, "old", nil))
 		}},
 		"a replacement is left out": {reconcile: func(s secretSet) error {
-			_, _ = s.Create(t.Context(), first, named("new"))
-			return s.Prune(t.Context(), first, apply(s, "a", nil))
+			_, _ = s.Create(ctx, owner, named("new"))
+			return s.Prune(ctx, owner, apply(s, "a", nil))
 		}},
 		"one of two generated children is left out": {reconcile: func(s secretSet) error {
 			generated := func(prefix string) *corev1.Secret {
 				return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: prefix}}
 			}
-			_, _ = s.Create(t.Context(), first, generated("first-"))
-			_, err := s.Create(t.Context(), first, generated("succeeds-"))
+			_, _ = s.Create(ctx, owner, generated("first-"))
+			_, err := s.Create(ctx, owner, generated("succeeds-"))
 			mustSucceed(t, err)
-			return s.Prune(t.Context(), first, named("a"))
+			return s.Prune(ctx, owner, named("a"))
 		}},
 		"an invalid configuration is left out": {reconcile: func(s secretSet) error {
-			_, _ = s.Apply(t.Context(), first, child.Unstructured{"metadata": map[string]any{"name": "a", "labels": 1}})
-			return s.Prune(t.Context(), first)
+			_, _ = s.Apply(ctx, owner, child.Unstructured{"metadata": map[string]any{"name": "a", "labels": 1}})
+			return s.Prune(ctx, owner)
 		}},
-		"the failed child is kept by name": {wantDeleted: []string{"old"}, reconcile: func(s secretSet) error {
+		"the failed child is kept by name": {reconcile: func(s secretSet) error {
 			apply(s, "a", failing)
-			return s.Prune(t.Context(), first, named("a"))
+			return s.Prune(ctx, owner, named("a"))
 		}},
-		"a retry has succeeded": {wantDeleted: []string{"a"}, reconcile: func(s secretSet) error {
+		"a retry has succeeded": {reconcile: func(s secretSet) error {
 			apply(s, "a", failing)
-			apply(s, "a", nil)
-			return s.Prune(t.Context(), first, named("old"))
+			return s.Prune(ctx, owner, apply(s, "a", nil))
 		}},
-		"the owner has a new spec": {wantDeleted: []string{"a"}, reconcile: func(s secretSet) error {
-			apply(s, "a", failing)
-			return s.Prune(t.Context(), second, named("old"))
+		"a write of another Set has failed": {reconcile: func(s secretSet) error {
+			apply(otherSet, "other", failing)
+			return s.Prune(ctx, owner, named("a"))
 		}},
-		"the next reconcile does not want the child": {wantDeleted: []string{"a"}, reconcile: func(s secretSet) error {
+		"Prune is repeated": {reconcile: func(s secretSet) error {
 			apply(s, "a", failing)
-			_ = s.Prune(t.Context(), first, named("old"))
-			return s.Prune(t.Context(), first, named("old"))
+			_ = s.Prune(ctx, owner, named("old"))
+			return s.Prune(ctx, owner, named("old"))
+		}},
+		"the failure was in the previous reconcile": {wantDeleted: []string{"a"}, reconcile: func(s secretSet) error {
+			apply(s, "a", failing)
+			return s.Prune(child.ResetFailures(ctx), owner, named("old"))
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, owner := setUpOwner[object](t, "Widget")
+			ctx = child.ResetFailures(t.Context())
+			_, owners := setUpOwner[object](t, "Widget")
 			kube := fake.NewClientset()
-			set := child.NewSet(owner, secrets, kube.CoreV1().Secrets, child.Options{})
+			set := child.NewSet(owners, secrets, kube.CoreV1().Secrets, child.Options{})
+			otherSet = child.NewSet(owners, secrets, kube.CoreV1().Secrets, child.Options{})
 			for _, name := range []string{"a", "old"} {
 				mustSucceed(t, set.Informer().GetIndexer().Add(apply(set, name, nil)))
 			}
@@ -169,6 +179,47 @@ func TestPruneAfterAFailedWrite(t *testing.T) {
 					deleted, err, test.wantDeleted)
 			}
 		})
+	}
+}
+
+// The quota allows one child. The order of the calls decides whether the expired child makes room for the next one.
+func TestFailedCreateBlocksOnlyALaterPruneOfItsReconcile(t *testing.T) {
+	for prunesFirst, wantChild := range map[bool]string{true: "next", false: "old"} {
+		_, owners := setUpOwner[object](t, "Widget")
+		owner := &metav1.ObjectMeta{Namespace: "prod", Name: "owner", UID: "owner", Generation: 1}
+		kube := fake.NewClientset()
+		set := child.NewSet(owners, secrets, kube.CoreV1().Secrets, child.Options{})
+		old, err := set.Create(t.Context(), owner, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "old"}})
+		mustSucceed(t, err)
+		mustSucceed(t, set.Informer().GetIndexer().Add(old))
+		kube.PrependReactor("create", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) {
+			_, err := kube.Tracker().Get(secrets, "prod", "old")
+			return err == nil, &corev1.Secret{}, apierrors.NewForbidden(secrets.GroupResource(), "", errors.New("exceeded quota"))
+		})
+		queue := controller.NewQueue("test", controller.Options{})
+		t.Cleanup(queue.ShutDown)
+		reconcile := func(keep ...*corev1.Secret) {
+			queue.Add(cache.MetaObjectToName(owner))
+			queue.ProcessNextItem(t.Context(), func(ctx context.Context, _ cache.ObjectName) (controller.Result, error) {
+				var pruneErr error
+				if prunesFirst {
+					pruneErr = set.Prune(ctx, owner, keep...)
+				}
+				_, createErr := set.Create(ctx, owner, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "next"}})
+				if !prunesFirst {
+					pruneErr = set.Prune(ctx, owner, keep...)
+				}
+				return controller.Result{}, errors.Join(pruneErr, createErr)
+			})
+		}
+
+		reconcile(old) // the old child has not expired yet
+		reconcile()
+
+		list, err := kube.CoreV1().Secrets("prod").List(t.Context(), metav1.ListOptions{})
+		if err != nil || len(list.Items) != 1 || list.Items[0].Name != wantChild {
+			t.Errorf("with Prune first: %t: got %v and the error %v, want only the child %s", prunesFirst, list, err, wantChild)
+		}
 	}
 }
 

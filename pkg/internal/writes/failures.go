@@ -1,0 +1,28 @@
+package writes
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+type failureKey struct{}
+
+// ResetFailures returns a copy of ctx in which no write has failed yet. Each reconcile gets such a
+// context, so that a failure never outlives its reconcile.
+func ResetFailures(ctx context.Context) context.Context {
+	return context.WithValue(ctx, failureKey{}, new(atomic.Bool))
+}
+
+// RecordFailure records that a write has failed. It has no effect unless ctx is derived from the
+// result of ResetFailures.
+func RecordFailure(ctx context.Context) {
+	if hasFailed, ok := ctx.Value(failureKey{}).(*atomic.Bool); ok {
+		hasFailed.Store(true)
+	}
+}
+
+// HasFailed reports whether RecordFailure was called since ResetFailures.
+func HasFailed(ctx context.Context) bool {
+	hasFailed, ok := ctx.Value(failureKey{}).(*atomic.Bool)
+	return ok && hasFailed.Load()
+}
