@@ -112,3 +112,28 @@ func TestRejectedPodsAreDegradedOnlyIfThatIsPermanent(t *testing.T) {
 		t.Errorf("past the deadline: got %v, want %v", got, want)
 	}
 }
+
+func TestRefusedReplicaSetIsReported(t *testing.T) {
+	const refusal = `Failed to create new replica set "web-1": replicasets.apps "web-1" is forbidden: exceeded quota: small`
+	refused := status.Waiting("ReplicaSetCreateError", refusal)
+	for _, test := range []struct {
+		reason, status string
+		want           status.State
+	}{
+		{"the first ReplicaSet is refused", `{}`, refused},
+		{"the counts describe the old spec", `{observedGeneration: 1, replicas: 2, updatedReplicas: 2, availableReplicas: 2}`, refused},
+		{"scaling has advanced the observed generation", `{observedGeneration: 2, replicas: 2, availableReplicas: 2}`, refused},
+		{"the condition remains after a rollback", `{observedGeneration: 2, replicas: 2, updatedReplicas: 2, availableReplicas: 1}`,
+			status.Progressing("RollingOut", "2 of 2 pods are up to date, 1 are available, and 0 are outdated")},
+		{"the rollback is complete", `{observedGeneration: 2, replicas: 2, updatedReplicas: 2, availableReplicas: 2}`,
+			status.Ready("Available", "all 2 pods are up to date and available")},
+	} {
+		d := parse[*appsv1.Deployment](`{metadata: {generation: 2}, spec: {replicas: 2}, status: ` + test.status + `}`)
+		d.Status.Conditions = []appsv1.DeploymentCondition{
+			{Type: "Progressing", Status: "False", Reason: "ReplicaSetCreateError", Message: refusal},
+		}
+		if got := rolloutState(d, ""); got != test.want {
+			t.Errorf("%s: got %v, want %v", test.reason, got, test.want)
+		}
+	}
+}

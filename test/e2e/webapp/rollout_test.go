@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -27,6 +28,7 @@ func TestRollouts(t *testing.T) {
 	for name, test := range map[string]func(*e2e.Fixture){
 		"the default preStop hook is restricted":                        checkDefaultPreStopHook,
 		"a WebApp is deleted like a Deployment, without the controller": checkDeletionWithoutDrain,
+		"a refused ReplicaSet is reported":                              checkRefusedReplicaSet,
 		"a full quota fails a rollout only at its deadline":             checkRolloutUnderFullQuota,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -81,6 +83,30 @@ func checkDeletionWithoutDrain(f *e2e.Fixture) {
 	poll.Eventually(f, "the Service to be gone", func() error {
 		return e2e.NotFound(f.Services().Get(f.Context(), "web", metav1.GetOptions{}))
 	})
+}
+
+// The Deployment controller reports this failure without advancing observedGeneration.
+func checkRefusedReplicaSet(f *e2e.Fixture) {
+	f.CreateApp()
+	f.WaitForCondition("Ready", "True Available")
+	const quota = "{apiVersion: v1, kind: ResourceQuota, metadata: {name: small, namespace: %s}, spec: {hard: {count/replicasets.apps: 1}}}"
+	f.Must(f.ControlPlane.Apply(f.Context(), fmt.Appendf(nil, quota, f.Namespace)))
+	poll.Eventually(f, "the API server to enforce the quota", func() error {
+		d, dryRun := e2e.NewDeployment("probe"), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}
+		probe := &appsv1.ReplicaSet{ObjectMeta: d.ObjectMeta}
+		probe.Spec.Selector, probe.Spec.Template = d.Spec.Selector, d.Spec.Template
+		_, err := f.Kube.AppsV1().ReplicaSets(f.Namespace).Create(f.Context(), probe, dryRun)
+		return e2e.Contains(fmt.Sprint(err), "exceeded quota")
+	})
+
+	f.PatchApp(`{"image": "web:2"}`)
+
+	f.Check("the message", e2e.Contains(f.WaitForCondition("Ready", "False ReplicaSetCreateError"), "exceeded quota: small"))
+	f.WaitForEvent("ReplicaSetCreateError")
+	expectKstatus(f, kstatus.InProgressStatus)
+
+	f.PatchApp(`{"image": "web:1"}`)
+	f.WaitForCondition("Ready", "True Available")
 }
 
 func checkRolloutUnderFullQuota(f *e2e.Fixture) {
