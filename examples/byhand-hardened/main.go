@@ -105,9 +105,11 @@ func run(ctx context.Context) error {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/healthz", canary.Healthz(canary.Check{Name: "watches", Check: watches.Check}))
-	go func() { klog.Exit(http.ListenAndServe(*address, mux)) }()
+	// Without these limits, any pod that can reach the port could exhaust the memory.
+	server := &http.Server{Addr: *address, Handler: mux, MaxHeaderBytes: 4 << 10, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute}
+	go func() { klog.Exit(server.ListenAndServe()) }()
 
-	mux.Handle("/metrics", promhttp.Handler())
+	mux.Handle("/metrics", promhttp.HandlerFor(prometheus.DefaultGatherer, promhttp.HandlerOpts{MaxRequestsInFlight: 5}))
 	promauto.NewGaugeFunc(prometheus.GaugeOpts{Name: "foo_undecodable_objects", Help: "Number of Foos that cannot be decoded."},
 		func() float64 { return float64(len(fooSource.Undecodable())) })
 

@@ -77,7 +77,7 @@ func run(ctx context.Context) error {
 		return err
 	}
 	registry, mux := prometheus.NewRegistry(), http.NewServeMux()
-	mux.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+	mux.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 5}))
 	// The lock needs a client without the fence, because a standby must be able to write the Lease.
 	lock := &resourcelock.LeaseLock{
 		LeaseMeta:  metav1.ObjectMeta{Namespace: *namespace, Name: name},
@@ -144,9 +144,9 @@ func run(ctx context.Context) error {
 	if _, err := debug.Add(r.ExplainTarget()); err != nil {
 		return err
 	}
-	go func() { klog.Exit(http.ListenAndServe(*debugAddress, debug)) }()
+	go func() { klog.Exit(serve(*debugAddress, debug)) }()
 
-	go func() { klog.Exit(http.ListenAndServe(*address, mux)) }()
+	go func() { klog.Exit(serve(*address, mux)) }()
 	factory.Start(context.Background())
 	go elector.Run(ctx)
 	select {
@@ -159,6 +159,14 @@ func run(ctx context.Context) error {
 		return errors.New("this process has stopped leading")
 	}
 	return nil
+}
+
+// serve runs an HTTP server. Without these limits, any client could exhaust the memory.
+func serve(address string, handler http.Handler) error {
+	server := &http.Server{
+		Addr: address, Handler: handler, MaxHeaderBytes: 4 << 10, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute,
+	}
+	return server.ListenAndServe()
 }
 
 // writeHeartbeats stands for the platform's own work, which knows nothing of Steadwatch. It writes

@@ -1,12 +1,15 @@
 package e2e
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"sync"
 	"syscall"
 	"testing"
@@ -112,6 +115,15 @@ func (p *Process) Log() string {
 func (p *Process) LogEnd() string {
 	logged := p.Log()
 	return logged[max(0, len(logged)-20_000):]
+}
+
+// PeakRSSMiB returns the most memory that a running process has used. It works only on Linux.
+func (f *Fixture) PeakRSSMiB(p *Process) int {
+	f.Helper()
+	peak := regexp.MustCompile(`VmHWM:\s*(\d+) kB`).FindStringSubmatch(ReadFile(f.T, fmt.Sprintf("/proc/%d/status", p.Pid)))
+	kib, err := strconv.Atoi(peak[1])
+	f.Must(err)
+	return kib / 1024
 }
 
 func FreeAddress(t testing.TB) string {

@@ -5,7 +5,6 @@ package webapp
 import (
 	"flag"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -176,12 +175,10 @@ func checkPeakRSS(f *e2e.Fixture, limitMiB int, exercise func(p *e2e.Process, im
 		p := f.RunBinary(f.ControlPlane.KubeconfigFile(), append(flags, "--leader-elect=false", "--watch-canary-interval=0")...)
 		exercise(p, "web:"+process)
 
-		peak := regexp.MustCompile(`VmHWM:\s*(\d+) kB`).FindStringSubmatch(e2e.ReadFile(f.T, fmt.Sprintf("/proc/%d/status", p.Pid)))
-		kib, err := strconv.Atoi(peak[1])
-		f.Must(err)
-		f.Logf("the %s process: peak RSS %d MiB", process, kib/1024)
-		if kib/1024 > limitMiB {
-			f.Errorf("the %s process: got a peak RSS of %d MiB, want at most %d", process, kib/1024, limitMiB)
+		peak := f.PeakRSSMiB(p)
+		f.Logf("the %s process: peak RSS %d MiB", process, peak)
+		if peak > limitMiB {
+			f.Errorf("the %s process: got a peak RSS of %d MiB, want at most %d", process, peak, limitMiB)
 		}
 		p.KillAndWait()
 	}
