@@ -192,7 +192,7 @@ func TestShutdownCancelsReconcilesInTimeToReleaseTheLease(t *testing.T) {
 func TestLosingTheLeaseCutsTheShutdownShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := testapi.NewServer()
-		l := startBusyLeader(t, server)
+		l := startBusyLeader(t, server, "--shutdown-timeout=2m") // the default would cancel the reconciles at the renew deadline too
 
 		l.Cancel()
 		server.Hang(testapi.IsForLeases)
