@@ -32,6 +32,55 @@ const generateNamePath = "metadata.generateName"
 // so ignores partialMark. An informer therefore always keeps their whole status.
 const flowControlPackages = "k8s.io/api/flowcontrol/"
 
+const annotationsPath = "metadata.annotations"
+
+// splitAnnotationKeys takes the paths of the form metadata.annotations['key'] out of
+// Options.Fields. A mask cannot select the keys of a map, so the returned paths select all
+// annotations instead, and the decoder removes the annotations that are not in keys. keys is nil if
+// there is nothing to remove.
+func splitAnnotationKeys(fields []string) (paths, keys []string) {
+	for _, path := range fields {
+		rest, hasPrefix := strings.CutPrefix(path, annotationsPath+"['")
+		if key, hasSuffix := strings.CutSuffix(rest, "']"); hasPrefix && hasSuffix {
+			keys, path = append(keys, key), annotationsPath
+		}
+		paths = append(paths, path)
+	}
+	if slices.Contains(fields, "metadata") || slices.Contains(fields, annotationsPath) {
+		return paths, nil
+	}
+	return paths, keys
+}
+
+// trimAnnotations removes the annotations that Options.Fields does not list.
+func (d *decoder) trimAnnotations(o Object) {
+	if d.annotationKeys == nil {
+		return
+	}
+	var kept map[string]string
+	for _, key := range d.annotationKeys {
+		if value, found := o.GetAnnotations()[key]; found {
+			if kept == nil {
+				kept = map[string]string{}
+			}
+			kept[key] = value
+		}
+	}
+	o.SetAnnotations(kept)
+}
+
+// omits reports whether Options.Fields leaves out anything at or below a path.
+func (d *decoder) omits(path string) bool {
+	key, isAnnotation := strings.CutPrefix(path, annotationsPath+".")
+	switch {
+	case d.mask != nil && path == generateNamePath:
+		return true
+	case d.annotationKeys != nil && (isAnnotation || path == annotationsPath):
+		return !slices.Contains(d.annotationKeys, key)
+	}
+	return d.mask.Omits(d.objectType, path)
+}
+
 // newMask returns the mask for Options.Fields in objects of the given struct type. It returns nil,
 // which selects everything, if fields is empty.
 func newMask(objectType reflect.Type, fields []string) (wire.Mask, error) {
@@ -63,11 +112,7 @@ func newMask(objectType reflect.Type, fields []string) (wire.Mask, error) {
 // code that reads from an informer whose options somebody else has chosen. It cannot tell what a
 // Transform removes.
 func (i *Informer) CheckFields(paths ...string) error {
-	d := i.source.decoder
-	omitted := slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
-		isMarked := d.mask != nil && path == generateNamePath
-		return !isMarked && !d.mask.Omits(d.objectType, path)
-	})
+	omitted := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !i.source.decoder.omits(path) })
 	if len(omitted) > 0 {
 		return fmt.Errorf("the informer for %v does not cache %s: extend its option Fields",
 			i.Resource().GroupResource(), strings.Join(omitted, " and "))

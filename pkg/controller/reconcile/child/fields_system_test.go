@@ -136,6 +136,31 @@ func TestRetainedFieldMustBeCached(t *testing.T) {
 	}
 }
 
+func TestRetainedAnnotationMustBeCached(t *testing.T) {
+	for field, wantError := range map[string]bool{"type": true, "metadata.annotations['a.b/c']": false, "metadata.annotations": false} {
+		scope, owner := setUpOwner[object](t, "Widget")
+
+		child.NewSet(owner, secrets, fake.NewClientset().CoreV1().Secrets,
+			child.Options{Informer: shared.Options{Fields: []string{field}}, Retain: [][]string{{"metadata", "annotations", "a.b/c"}}})
+
+		if err := scope.Err(); (err != nil) != wantError {
+			t.Errorf("with the field %s: got the error %v, want an error: %t", field, err, wantError)
+		}
+	}
+}
+
+func TestSetsWithTheSameFieldsShareTheirCache(t *testing.T) {
+	_, owner := setUpOwner[object](t, "Widget")
+	newInformer := func() *informer.Informer {
+		options := child.Options{Informer: shared.Options{Fields: []string{"type"}}}
+		return child.NewSet(owner, secrets, fake.NewClientset().CoreV1().Secrets, options).Informer().Informers()[0]
+	}
+
+	if first, second := newInformer(), newInformer(); first != second {
+		t.Error("got two informers, want one")
+	}
+}
+
 // kubectl apply copies the data of a Secret into an annotation.
 func TestSetCachesForeignAnnotationsOnlyIfFieldsAsksForThem(t *testing.T) {
 	stranger := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
@@ -150,6 +175,8 @@ func TestSetCachesForeignAnnotationsOnlyIfFieldsAsksForThem(t *testing.T) {
 		{shared.Options{Fields: []string{"type"}, Transform: addLabel}, false},
 		{shared.Options{Fields: []string{"metadata.annotations"}}, true},
 		{shared.Options{Fields: []string{"metadata"}}, true},
+		{shared.Options{Fields: []string{"metadata.annotations['other']"}}, false},
+		{shared.Options{Fields: []string{"metadata.annotations['" + corev1.LastAppliedConfigAnnotation + "']"}}, true},
 	} {
 		_, owner := setUpOwner[object](t, "Widget")
 		set := child.NewSet(owner, secrets, fake.NewClientset().CoreV1().Secrets, child.Options{Informer: test.options})
