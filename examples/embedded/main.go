@@ -144,9 +144,11 @@ func run(ctx context.Context) error {
 	if _, err := debug.Add(r.ExplainTarget()); err != nil {
 		return err
 	}
-	go func() { klog.Exit(serve(*debugAddress, debug)) }()
+	go func() { klog.Exit(http.ListenAndServe(*debugAddress, debug)) }()
 
-	go func() { klog.Exit(serve(*address, mux)) }()
+	// Without these limits, any pod that can reach the port could exhaust the memory.
+	server := &http.Server{Addr: *address, Handler: mux, MaxHeaderBytes: 4 << 10, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute}
+	go func() { klog.Exit(server.ListenAndServe()) }()
 	factory.Start(context.Background())
 	go elector.Run(ctx)
 	select {
@@ -159,14 +161,6 @@ func run(ctx context.Context) error {
 		return errors.New("this process has stopped leading")
 	}
 	return nil
-}
-
-// serve runs an HTTP server. Without these limits, any client could exhaust the memory.
-func serve(address string, handler http.Handler) error {
-	server := &http.Server{
-		Addr: address, Handler: handler, MaxHeaderBytes: 4 << 10, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute,
-	}
-	return server.ListenAndServe()
 }
 
 // writeHeartbeats stands for the platform's own work, which knows nothing of Steadwatch. It writes
