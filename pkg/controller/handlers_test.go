@@ -69,6 +69,75 @@ func TestEnqueueSelfIgnoresOnlyStatusUpdates(t *testing.T) {
 	}
 }
 
+func TestInitialListPutsObjectsFirstThatChangedWhileNoControllerRan(t *testing.T) {
+	type fields = map[string]any
+	ready := func(generation int64) fields {
+		return fields{"conditions": []any{fields{"type": "Ready", "observedGeneration": generation}}}
+	}
+	for _, test := range []struct {
+		name      string
+		status    fields
+		isDeleted bool
+		want      string
+	}{
+		{"unchanged", fields{"observedGeneration": int64(2)}, false, "web Low"},
+		{"edited", fields{"observedGeneration": int64(1)}, false, "web High"},
+		{"unchanged according to Ready", ready(2), false, "web Low"},
+		{"edited according to Ready", ready(1), false, "web High"},
+		{"deleted", nil, true, "web High"},
+		{"without a status", nil, false, "web Low"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			own, other := newQueue(t, Options{}), newQueue(t, Options{})
+			o := &unstructured.Unstructured{Object: fields{"status": test.status}}
+			o.SetName("web")
+			o.SetGeneration(2)
+			if test.isDeleted {
+				o.SetDeletionTimestamp(new(metav1.Now()))
+			}
+
+			own.EnqueueSelf().OnAdd(o, true)
+			other.Enqueue(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Name: "owner"}} }).OnAdd(o, true)
+
+			if got := enqueued(own); got != test.want {
+				t.Errorf("enqueued %q, want %q", got, test.want)
+			}
+			if got := enqueued(other); got != "owner Low" {
+				t.Errorf("for another controller's object: enqueued %q, want owner Low", got)
+			}
+		})
+	}
+}
+
+func TestFilterDropsOnlyUpdates(t *testing.T) {
+	update := func(change func(*metav1.ObjectMeta)) func(EventHandler) {
+		return func(h EventHandler) { sendUpdate(h, change) }
+	}
+	newSpec, o := update(func(o *metav1.ObjectMeta) { o.Generation++ }), &metav1.ObjectMeta{Name: "web"}
+	never := func(_, _ metav1.Object) bool { return false }
+	for _, test := range []struct {
+		name string
+		send func(EventHandler)
+		want int
+	}{
+		{"new spec", newSpec, 1},
+		{"new label", update(func(o *metav1.ObjectMeta) { o.Labels = map[string]string{"a": "b"} }), 0},
+		{"resync", update(func(o *metav1.ObjectMeta) { o.ResourceVersion = "5" }), 0},
+		{"recreated object", update(func(o *metav1.ObjectMeta) { o.UID = "second" }), 1},
+		{"creation", func(h EventHandler) { h.OnAdd(o, false) }, 1},
+		{"deletion", func(h EventHandler) { h.OnDelete(o) }, 1},
+		{"all filters must pass", func(h EventHandler) { newSpec(h.Filter(never).Filter(GenerationChanged)) }, 0},
+	} {
+		q := newQueue(t, Options{})
+
+		test.send(q.EnqueueSelf().Filter(GenerationChanged))
+
+		if got := q.Len(); got != test.want {
+			t.Errorf("%s: got %d queued keys, want %d", test.name, got, test.want)
+		}
+	}
+}
+
 // For some kinds, the API server never increments the generation, even if the spec changes.
 func TestEnqueueSelfDoesNotRelyOnTheGeneration(t *testing.T) {
 	type fields = map[string]any

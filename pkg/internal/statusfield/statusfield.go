@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"reflect"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
@@ -39,6 +40,27 @@ func convertConditions(field any) (conditions []metav1.Condition) {
 func ObservedGeneration(o metav1.Object) int64 {
 	observed, _ := get(o, "ObservedGeneration", "observedGeneration").(int64)
 	return observed
+}
+
+// OldestObservedGeneration returns the older of status.observedGeneration and the
+// observedGeneration of the Ready condition. It ignores a field that is not set, and returns 0 if
+// neither is set.
+func OldestObservedGeneration(o metav1.Object) int64 {
+	observed := ObservedGeneration(o)
+	ready := meta.FindStatusCondition(Conditions(o), "Ready")
+	if ready == nil || ready.ObservedGeneration == 0 {
+		return observed
+	}
+	if observed == 0 {
+		return ready.ObservedGeneration
+	}
+	return min(observed, ready.ObservedGeneration)
+}
+
+// IsOutdated reports whether the status of o is known to describe an older generation.
+func IsOutdated(o metav1.Object) bool {
+	observed := OldestObservedGeneration(o)
+	return observed != 0 && observed < o.GetGeneration()
 }
 
 // SetObservedGeneration copies the generation of o to its status, unless its Go type has no such
