@@ -46,15 +46,17 @@ func TestDiffsMatchTheMigratedOperators(t *testing.T) {
 	}
 }
 
-func TestSectionsOfTheMigrationGuideQuoteTheirTests(t *testing.T) {
+func TestSectionsOfGuidesQuoteTheirTests(t *testing.T) {
+	const migrate = "../test/e2e/migrate/"
 	for heading, file := range map[string]string{
-		"The fair queue under controller-runtime": "queue_test.go",
-		"When one result comes from a whole list": "inuse_test.go",
-		"Read your own writes":                    "writes_test.go",
-		"Keep client-go's informer for one kind":  "exception_test.go",
+		"The fair queue under controller-runtime": migrate + "queue_test.go",
+		"When one result comes from a whole list": migrate + "inuse_test.go",
+		"Read your own writes":                    migrate + "writes_test.go",
+		"Keep client-go's informer for one kind":  migrate + "exception_test.go",
+		"Replace the order":                       "../pkg/controller/example_test.go",
 	} {
-		source := read(t, "../test/e2e/migrate/"+file)
-		_, section, _ := strings.Cut(read(t, "guides/migrate*.md"), "## "+heading+"\n")
+		source := read(t, file)
+		_, section, _ := strings.Cut(read(t, "guides/migrate*.md")+read(t, "guides/tune-the-queue.md"), "## "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n#")
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(section, -1)
 		if len(blocks) == 0 {

@@ -15,11 +15,9 @@ type contender func(t *testing.T, workers int, reconcile ReconcileFunc) addFunc
 
 type addFunc func(cache.ObjectName, Priority)
 
-// withRun runs a Queue with the default options.
+// withRun runs a Queue with the default options, but without a limit for namespaces.
 func withRun(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
-	q := NewQueue("", Options{Workers: workers, WorkersPerNamespace: workers}) // as many as the others have
-	run(t, q, reconcile)
-	return q.AddWithPriority
+	return withOptions(Options{WorkersPerNamespace: workers})(t, workers, reconcile)
 }
 
 // withOwnLoop runs a Queue only through client-go's interface. The Queue does not know the number
@@ -43,6 +41,16 @@ func withFIFO(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
 	q := workqueue.NewTypedRateLimitingQueue(NewCappedRateLimiter[cache.ObjectName](DefaultBaseDelay, DefaultMaxDelay))
 	runWorkers(t, q, workers, reconcile)
 	return func(key cache.ObjectName, _ Priority) { q.Add(key) }
+}
+
+// withOptions returns a contender that runs a Queue with the given options. Use it only once if they include an Order.
+func withOptions(o Options) contender {
+	return func(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
+		o.Workers = workers
+		q := NewQueue("", o)
+		run(t, q, reconcile)
+		return q.AddWithPriority
+	}
 }
 
 // runWorkers runs the usual worker loop of a client-go controller until the test ends.

@@ -16,29 +16,14 @@
 //
 // Priorities divide the workers' time by their shares, and within a priority namespaces divide it
 // equally. A reconcile counts against its namespace in full, and against its priority for at most
-// 10 seconds. No key starves. The oldest queued key of a namespace and priority starts within
-//
-//	2×T + (W + N + N×W×D/10s) × T / (share×F)
-//
-// and each further key starts within the same time after the key before it. The variables are:
-//
-//	W      Options.Workers
-//	L      Options.WorkersPerNamespace, but at most W; with your own workers, L is W
-//	share  the priority's part of Options.Shares: by default 16/21, 4/21 or 1/21
-//	N      the number of namespaces that have keys of this priority
-//	T      the longest reconcile, but at least 10 seconds
-//	D      the longest reconcile in the key's own namespace
-//	H      the number of other namespaces that you leave out of T, such as hung namespaces
-//	F      the lower of L and W-H×L, which must be at least 1
-//
-// N, T and D cover all keys since the queue was created, not only the keys that are queued now.
-// Cluster-scoped keys cannot be left out of T, because they can hold all workers.
+// 10 seconds. No key starves. Failing keys have the lowest priority, and neither they nor one
+// namespace get the last worker. Options.Order replaces all of these rules.
 //
 // With the default options, beside one hung namespace and one namespace with a backlog of keys that
 // take up to 2 seconds, an edit in a third namespace starts within 15 seconds. A key with Normal
 // priority starts within 3 minutes. Both bounds assume that the third namespace gets at most one
-// such key every 10 seconds, and that its reconciles take milliseconds. docs/reference/queue.md has
-// examples, and says what this order costs.
+// such key every 10 seconds, and that its reconciles take milliseconds. docs/reference/queue.md
+// says what this order costs, and how to simulate other options and loads.
 //
 // # Limits
 //
@@ -51,7 +36,8 @@
 //   - A reconcile that never returns blocks its own key until the process exits.
 //   - A running reconcile is never interrupted for another key. One namespace leaves a worker free
 //     (see Options.WorkersPerNamespace), but slow keys that are cluster-scoped or in two namespaces
-//     can occupy all workers. Even a key with High priority then waits until a worker is free.
+//     can occupy all workers, unless all of them have Retry priority. Even a key with High priority
+//     then waits until a worker is free.
 //   - A priority whose reconciles take longer than 10 seconds gets more than its share of the time.
 //   - The queue forgets the time that a namespace has used once the namespace has no more keys.
 //   - Keys with the same namespace and priority are processed first in, first out, even if some of

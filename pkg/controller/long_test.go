@@ -9,6 +9,10 @@ import "testing"
 
 func TestRandomWorkloadsAllSeeds(t *testing.T) { testRandomWorkloads(t, 300) }
 
+func TestRandomWorkloadsTakeAsLongWithTheFIFOAsWithClientGoAllSeeds(t *testing.T) {
+	testRandomWorkloadsWithTheFIFO(t, 300)
+}
+
 func TestNoKeyWaitsLongerThanItsBoundAllSeeds(t *testing.T) { testBounds(t, 1000) }
 
 func TestWaitsBesideAHungAndABusyNamespaceAllSeeds(t *testing.T) {

@@ -10,9 +10,13 @@ import (
 type Priority int
 
 const (
-	// PriorityLow is the priority of objects that have not changed recently. It applies to the
-	// initial list, resyncs, retries and Result.RequeueAfter.
-	PriorityLow Priority = iota
+	// PriorityRetry is the priority of failing objects that have not changed for a minute. A capped
+	// backoff keeps such objects coming back, so they get only a small share. With more than one
+	// worker, they never get the last worker of Queue.Run.
+	PriorityRetry Priority = iota - 1
+	// PriorityLow is the priority of healthy objects that have not changed recently. It applies to
+	// the initial list, resyncs and Result.RequeueAfter.
+	PriorityLow
 	// PriorityNormal is the priority of objects whose children or dependencies have changed. It
 	// also applies to retries and requeues within a minute of a change.
 	PriorityNormal
@@ -23,12 +27,13 @@ const (
 
 // The defaults of Options.Shares.
 const (
-	DefaultHighShare   = 16
-	DefaultNormalShare = 4
-	DefaultLowShare    = 1
+	DefaultHighShare   = 256
+	DefaultNormalShare = 64
+	DefaultLowShare    = 16
+	DefaultRetryShare  = 1
 )
 
-// recentChangeWindow is how long after a change a key is requeued with Normal instead of Low
+// recentChangeWindow is how long after a change a key is requeued with Normal instead of a lower
 // priority. During that time, a user is probably waiting, for example for a retry after a conflict
 // or for a new object to become ready. The time is limited so that a key that keeps failing does
 // not take precedence over the initial list.
@@ -37,6 +42,8 @@ const recentChangeWindow = time.Minute
 // String returns the name of the priority, such as "High".
 func (p Priority) String() string {
 	switch p {
+	case PriorityRetry:
+		return "Retry"
 	case PriorityLow:
 		return "Low"
 	case PriorityNormal:
@@ -50,8 +57,8 @@ func (p Priority) String() string {
 // MarshalText returns the name of the priority, so that JSON contains the name instead of a number.
 func (p Priority) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// clamp limits p to the range from Low to High.
-func (p Priority) clamp() Priority { return min(max(p, PriorityLow), PriorityHigh) }
+// clamp limits p to the range from Retry to High.
+func (p Priority) clamp() Priority { return min(max(p, PriorityRetry), PriorityHigh) }
 
 // withDefaultShares returns a copy of shares in which unset priorities have their default share.
 // Negative shares are replaced with 1.
@@ -60,5 +67,6 @@ func withDefaultShares(shares map[Priority]int) map[Priority]int {
 		PriorityHigh:   max(cmp.Or(shares[PriorityHigh], DefaultHighShare), 1),
 		PriorityNormal: max(cmp.Or(shares[PriorityNormal], DefaultNormalShare), 1),
 		PriorityLow:    max(cmp.Or(shares[PriorityLow], DefaultLowShare), 1),
+		PriorityRetry:  max(cmp.Or(shares[PriorityRetry], DefaultRetryShare), 1),
 	}
 }

@@ -41,7 +41,7 @@ func TestOrderOfKeysThatTakeEqualTime(t *testing.T) {
 
 func TestKeysThatTakeNoTimeAreServedByShares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQueue(t, Options{Shares: map[Priority]int{PriorityHigh: 5}}) // the defaults are Normal: 4, Low: 1
+		q := newQueue(t, Options{Shares: map[Priority]int{PriorityHigh: 80}}) // the defaults are Normal: 64, Low: 16
 		for n := range 100 {
 			for _, priority := range []Priority{PriorityLow, PriorityNormal, PriorityHigh} {
 				q.AddWithPriority(key(fmt.Sprint(n), priority.String()), priority)
@@ -61,7 +61,7 @@ func TestKeysThatTakeNoTimeAreServedByShares(t *testing.T) {
 }
 
 func TestPriorityOutOfRangeCountsAsTheNearest(t *testing.T) {
-	for added, want := range map[Priority]Priority{PriorityHigh + 1: PriorityHigh, 1 << 30: PriorityHigh, PriorityLow - 1: PriorityLow} {
+	for added, want := range map[Priority]Priority{PriorityHigh + 1: PriorityHigh, 1 << 30: PriorityHigh, -1 << 30: PriorityRetry} {
 		t.Run(added.String(), func(t *testing.T) {
 			q := newQueue(t, Options{Shares: map[Priority]int{added: 3}})
 
@@ -80,16 +80,15 @@ func TestPriorityOutOfRangeCountsAsTheNearest(t *testing.T) {
 }
 
 func TestRequeuesHaveNormalPriorityForAMinuteAfterAChange(t *testing.T) {
-	tests := []struct {
-		name  string
-		added Priority
-		want  []Priority
-	}{
-		{"an edit", PriorityHigh, []Priority{PriorityHigh, PriorityNormal, PriorityNormal, PriorityLow, PriorityLow}},
-		{"the initial list", PriorityLow, []Priority{PriorityLow, PriorityLow, PriorityLow, PriorityLow, PriorityLow}},
-	}
-	for _, test := range tests {
-		for _, err := range []error{nil, errDown} {
+	for err, later := range map[error]Priority{nil: PriorityLow, errDown: PriorityRetry} {
+		for _, test := range []struct {
+			name  string
+			added Priority
+			want  []Priority
+		}{
+			{"an edit", PriorityHigh, []Priority{PriorityHigh, PriorityNormal, PriorityNormal, later, later}},
+			{"the initial list", PriorityLow, []Priority{PriorityLow, later, later, later, later}},
+		} {
 			t.Run(fmt.Sprintf("%s, error %v", test.name, err), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					const delay = 25 * time.Second

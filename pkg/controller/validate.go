@@ -9,9 +9,10 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// Validate returns an error if a number of workers or the timeout is negative, or if EnqueueByIndex
-// was given an index that does not exist. Run calls Validate. If you run your own worker loop, call
-// Validate before you start it. Handlers that are created after a successful call are not checked.
+// Validate returns an error if a number of workers or the timeout is negative, if an option
+// conflicts with Options.Order, or if EnqueueByIndex was given an index that does not exist. Run
+// calls Validate. If you run your own worker loop, call Validate before you start it. Handlers that
+// are created after a successful call are not checked.
 func (q *Queue) Validate() error {
 	switch o := q.options; {
 	case o.Workers < 0:
@@ -22,6 +23,11 @@ func (q *Queue) Validate() error {
 	case o.ReconcileTimeout < 0:
 		return fmt.Errorf("controller %s: Options.ReconcileTimeout is %v: want more than 0, or 0 for the default",
 			q.name, o.ReconcileTimeout)
+	case o.Order != nil && len(o.Shares) > 0:
+		return fmt.Errorf("controller %s: Options.Shares applies only to the default order: unset it, or unset Options.Order", q.name)
+	case o.Order != nil && o.WorkersPerNamespace != 0:
+		return fmt.Errorf("controller %s: Options.WorkersPerNamespace applies only to the default order: unset it, or unset Options.Order",
+			q.name)
 	}
 	if err := q.indexes.validate(); err != nil {
 		return fmt.Errorf("controller %s: EnqueueByIndex: %w", q.name, err)

@@ -10,10 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// The tests in this file assert how long a key can wait for a worker. The package comment and
-// docs/reference/queue.md state the same bounds.
+// The tests in this file assert how long a key can wait for a worker. The package comment of
+// fairqueue states the formula, and docs/reference/queue.md states the concrete bounds.
 
-// bound returns how long the oldest key of a flow can wait. The variables have the names that the package comment uses.
+// bound returns how long the oldest key of a flow can wait. The variables have the names that the comment of fairqueue uses.
 func (l load) bound(f flow) time.Duration {
 	o := l.options
 	namespaces, hung := sets.New[string](), sets.New[string]()
@@ -27,9 +27,13 @@ func (l load) bound(f flow) time.Duration {
 		}
 	}
 	W, L := float64(o.Workers), float64(o.WorkersPerNamespace)
-	F := min(L, W-L*float64(len(hung)))
+	A := W
+	if f.priority == PriorityRetry {
+		A = max(W-1, 1)
+	}
+	F := min(L, A-L*float64(len(hung)))
 	if F < 1 { // The hung namespaces can hold all workers, so their reconciles count toward T.
-		F, hung = L, nil
+		F, hung = min(L, A), nil
 	}
 
 	T, D := 10.0, 0.0
@@ -43,10 +47,14 @@ func (l load) bound(f flow) time.Duration {
 		}
 	}
 	N := float64(len(namespaces))
-	share := float64(o.Shares[f.priority]) / float64(o.Shares[PriorityLow]+o.Shares[PriorityNormal]+o.Shares[PriorityHigh])
+	var allShares int
+	for _, share := range o.Shares {
+		allShares += share
+	}
+	share := float64(o.Shares[f.priority]) / float64(allShares)
 
 	turn := T / (share * F)
-	turns := W + N + N*W*D/10
+	turns := W + N*(min(L, 1+W*D)+W*D/10)
 	const longestDuration = 9e9 // seconds
 	return seconds(min(2*T+turns*turn, longestDuration))
 }
@@ -77,7 +85,9 @@ func randomLoad(seed uint64) load {
 	o := Options{Workers: pick(random, upTo(16), upTo(16), DefaultWorkers)}
 	o.WorkersPerNamespace = pick(random, 0, 0, 1+random.IntN(o.Workers))
 	o.ReconcileTimeout = pick(random, 0, 0, between(20*time.Second, time.Hour))
-	o.Shares = pick(random, nil, nil, map[Priority]int{PriorityLow: upTo(20), PriorityNormal: upTo(20), PriorityHigh: upTo(20)})
+	o.Shares = pick(random, nil, nil, map[Priority]int{
+		PriorityRetry: upTo(20), PriorityLow: upTo(20), PriorityNormal: upTo(20), PriorityHigh: upTo(20),
+	})
 	l := load{options: withDefaults(o), duration: 2 * time.Hour}
 
 	namespaces := make([]string, upTo(49))
@@ -112,13 +122,60 @@ func randomLoad(seed uint64) load {
 			count: 5000, interval: between(slow/4, slow), takes: slow,
 		})
 	}
-	for priority := range PriorityHigh + 1 {
+	if random.IntN(3) == 0 {
+		l.groups = append(l.groups, bursts(o, pick(random, PriorityLow, PriorityHigh), between(time.Second, time.Hour),
+			between(slow/10, 2*time.Second), upTo(100), upTo(3))...)
+	}
+	for priority := PriorityRetry; priority <= PriorityHigh; priority++ {
 		l.groups = append(l.groups, group{
 			namespace: quiet, priority: priority, count: 200, takes: 5 * time.Millisecond,
 			at: between(time.Second, time.Hour), interval: between(10*time.Second, 10*time.Minute),
 		})
 	}
 	return l
+}
+
+// bursts returns a backlog of short keys in the namespace "backlog". Just after it has begun, new namespaces arrive every 10 s, each
+// with a burst of keys that take 10 s. A running key counts as only 1 s at first, so each new namespace can take many workers at once.
+func bursts(o Options, priority Priority, at, backlogTakes time.Duration, namespaces, atOnce int) []group {
+	groups := []group{
+		{namespace: "spare", priority: priority, at: at, count: 1, takes: backlogTakes}, // holds the reserved worker
+		{namespace: "backlog", priority: priority, at: at, count: 100, takes: backlogTakes},
+	}
+	for n := range namespaces {
+		groups = append(groups, group{
+			namespace: fmt.Sprint("burst-", n), priority: priority, count: 2 * o.Workers, takes: 10 * time.Second,
+			at: at + 100*time.Millisecond + time.Duration(n/atOnce)*10*time.Second,
+		})
+	}
+	return groups
+}
+
+func TestBoundHoldsWhenNamespacesArriveWithBursts(t *testing.T) {
+	for _, test := range []struct {
+		name               string
+		options            Options
+		takes              time.Duration
+		namespaces, atOnce int
+	}{
+		{"default options", Options{}, 600 * time.Millisecond, 200, 2},
+		{"no limit for namespaces", Options{WorkersPerNamespace: 5}, time.Second, 20, 1},
+		{"16 workers", Options{Workers: 16}, 600 * time.Millisecond, 40, 2},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			o := withDefaults(test.options)
+			l := load{o, time.Hour, bursts(o, PriorityHigh, 0, test.takes, test.namespaces, test.atOnce)}
+			if o.WorkersPerNamespace == o.Workers {
+				l.groups = l.groups[1:] // no worker is reserved
+			}
+
+			waits := l.runOurs(t)
+
+			l.checkBounds(t, waits)
+			f := flow{"backlog", PriorityHigh}
+			t.Logf("the backlog waits for %v, and its bound is %v", longestWaitsAsOldest(waits)[f], l.bound(f))
+		})
+	}
 }
 
 func TestNoKeyWaitsLongerThanItsBound(t *testing.T) {
@@ -141,7 +198,7 @@ func testBounds(t *testing.T, count uint64) {
 
 			l.checkBounds(t, ours)
 			peerWaits := longestWaitsAsOldest(peer)
-			for priority := range PriorityHigh + 1 {
+			for priority := PriorityRetry; priority <= PriorityHigh; priority++ {
 				f := flow{quiet, priority}
 				t.Logf("a %v key of the quiet namespace waits for up to %v, and with client-go for up to %v",
 					priority, longestWait(ours, f), longestWait(peer, f))
@@ -151,7 +208,7 @@ func testBounds(t *testing.T, count uint64) {
 			}
 		})
 	}
-	t.Logf("client-go's queue breaks %d of the %d bounds for the quiet namespace", brokenByClientGo, 3*count)
+	t.Logf("client-go's queue breaks %d of the %d bounds for the quiet namespace", brokenByClientGo, 4*count)
 	if brokenByClientGo == 0 {
 		t.Error("client-go's queue keeps every bound, want loads under which a FIFO queue does not")
 	}

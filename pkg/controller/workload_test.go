@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
 )
 
 // The tests in this file run a restart and some edits on a fake clock, with our queue and with client-go's. The workloads
@@ -166,6 +167,46 @@ func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
 	}
 }
 
+// The namespace "shop" restarts with 1,000 healthy keys. Each of the other namespaces has one key that fails slowly.
+func TestSlowFailingKeysInManyNamespacesCostTheHealthyOnesLittle(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("simulates 18 workloads of 1,000 keys")
+	}
+	for _, failing := range []struct {
+		count int
+		takes time.Duration
+	}{{10, 30 * time.Second}, {30, 5 * time.Second}, {20, 20 * time.Second}} {
+		for _, workers := range []int{2, 3, 5, 6, 8, 16} {
+			t.Run(fmt.Sprintf("%d fail after %v, %d workers", failing.count, failing.takes, workers), func(t *testing.T) {
+				random, w := rand.New(rand.NewPCG(*seed, 0)), workload{workers: workers}
+				for range 1000 {
+					w.add("shop", object{takes: 500 * time.Millisecond})
+				}
+				for n := range failing.count {
+					w.add(strconv.Itoa(n), object{takes: failing.takes, err: errDown})
+				}
+				w.shuffle(random)
+				for range 60 {
+					w.addEdit(random, "shop", time.Hour)
+				}
+
+				restart, edits := w.run(t, withOptions(Options{}))
+				peerRestart, _ := w.run(t, withClientGo)
+
+				ratio := float64(restart) / float64(peerRestart)
+				t.Logf("the restart takes %v, or %.2f times client-go's, and the median edit %v", restart, ratio, percentile(edits, 50))
+				if got := percentile(edits, 50); got > 100*time.Millisecond {
+					t.Errorf("the median edit took %v, want at most 100ms", got)
+				}
+				if workers >= 5 && ratio > 1.3 {
+					t.Errorf("the restart took %.2f times as long as with client-go, want at most 1.3", ratio)
+				}
+			})
+		}
+	}
+}
+
 // randomWorkload returns a workload with 100 to 1,000 keys that succeed within a second. It adds
 // one to four groups of up to 200 keys that take between 1 ms and 60 s. The keys of a group fail,
 // are requeued periodically, or succeed. Each group is spread over some of up to 50 namespaces.
@@ -204,6 +245,33 @@ func TestRandomWorkloads(t *testing.T) {
 	testRandomWorkloads(t, 30)
 }
 
+func TestRandomWorkloadsTakeAsLongWithTheFIFOAsWithClientGo(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("simulates 15 workloads of up to 1,800 keys")
+	}
+	testRandomWorkloadsWithTheFIFO(t, 15)
+}
+
+func testRandomWorkloadsWithTheFIFO(t *testing.T, count uint64) {
+	lowest, highest := 1.0, 1.0
+	for s := *seed; s < *seed+count; s++ {
+		w := randomWorkload(s)
+
+		restart, _ := w.run(t, withOptions(Options{
+			Order: workqueue.DefaultQueue[cache.ObjectName](), RateLimiter: workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName](),
+		}))
+		peerRestart, _ := w.run(t, withClientGo)
+
+		ratio := float64(restart) / float64(peerRestart)
+		if ratio < 0.95 || ratio > 1.05 {
+			t.Errorf("seed %d: the restart takes %v, want within 5 %% of client-go's %v", s, restart, peerRestart)
+		}
+		lowest, highest = min(lowest, ratio), max(highest, ratio)
+	}
+	t.Logf("a restart takes %.3f to %.3f times as long as with client-go", lowest, highest)
+}
+
 func testRandomWorkloads(t *testing.T, count uint64) {
 	var restartRatios, editRatios []float64
 	for n := range count {
@@ -229,7 +297,7 @@ func testRandomWorkloads(t *testing.T, count uint64) {
 		want   float64
 	}{
 		{"restart", restartRatios, 50, 1.05},
-		{"restart", restartRatios, 90, 2},
+		{"restart", restartRatios, 90, 1.2},
 		{"restart", restartRatios, 100, 10},
 		{"edit", editRatios, 50, 1},
 		{"edit", editRatios, 90, 1.5},

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
@@ -31,9 +33,11 @@ func TestDefaultOptions(t *testing.T) {
 		ReconcileTimeout:     15 * time.Minute,
 		RetryBaseDelay:       100 * time.Millisecond,
 		RetryMaxDelay:        30 * time.Second,
-		HighShare:            16,
-		NormalShare:          4,
-		LowShare:             1,
+		HighShare:            256,
+		NormalShare:          64,
+		LowShare:             16,
+		RetryShare:           1,
+		RetryBurst:           100,
 		ShutdownTimeout:      30 * time.Second,
 		HealthAddress:        ":8081",
 		MetricsAddress:       ":8080",
@@ -74,6 +78,12 @@ func TestValidateNamesTheInvalidFlag(t *testing.T) {
 		{"no share for High", "--queue-share-high=0", "--queue-share-high: want more than 0"},
 		{"no share for Normal", "--queue-share-normal=-1", "--queue-share-normal: want more than 0"},
 		{"no share for Low", "--queue-share-low=0", "--queue-share-low: want more than 0"},
+		{"no share for Retry", "--queue-share-retry=0", "--queue-share-retry: want more than 0"},
+		{"negative rate of retries", "--retry-qps=-1", "--retry-qps: want more than 0, or 0 for no limit"},
+		{"no burst of retries", "--retry-burst=0", "--retry-burst: want more than 0"},
+		{"FIFO", "--queue-fifo", ""},
+		{"FIFO with a share", "--queue-fifo;--queue-share-low=4", "--queue-share-low has no effect with --queue-fifo"},
+		{"FIFO with a limit", "--queue-fifo;--workers-per-namespace=2", "--workers-per-namespace has no effect with --queue-fifo"},
 		{"no shutdown timeout", "--shutdown-timeout=0", "--shutdown-timeout: want more than 0"},
 		{"no canary", "--watch-canary-interval=0", ""},
 		{"unhealthy after two canary writes", "--watch-canary-unhealthy-after=2m", ""},
@@ -82,17 +92,60 @@ func TestValidateNamesTheInvalidFlag(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			testapi.CheckError(t, "Validate", parseOptions(t, test.flag).Validate(), test.wantErr)
+			testapi.CheckError(t, "Validate", parseOptions(t, strings.Split(test.flag, ";")...).Validate(), test.wantErr)
 		})
 	}
 }
 
+func TestFIFOFlagGivesEachQueueItsOwnOrder(t *testing.T) {
+	o := parseOptions(t, "--queue-fifo")
+
+	first, second := o.QueueOptions(controller.Options{}), o.QueueOptions(controller.Options{})
+
+	if first.Order == nil || first.Order == second.Order {
+		t.Errorf("got the orders %p and %p, want two different ones", first.Order, second.Order)
+	}
+	queue := controller.NewQueue("", first)
+	defer queue.ShutDown()
+	testapi.CheckError(t, "Validate", queue.Validate(), "")
+}
+
+func TestFlagsOfTheDefaultOrderSkipAControllerWithItsOwnOrder(t *testing.T) {
+	o := parseOptions(t, "--workers-per-namespace=2", "--queue-share-low=5")
+
+	queue := controller.NewQueue("", o.QueueOptions(controller.Options{Order: workqueue.DefaultQueue[cache.ObjectName]()}))
+
+	defer queue.ShutDown()
+	testapi.CheckError(t, "Validate", queue.Validate(), "")
+}
+
+func TestRetryQPSLimitsAllKeysTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := parseOptions(t, "--retry-qps=2", "--retry-burst=10")
+		own := controller.NewCappedRateLimiter[cache.ObjectName](time.Millisecond, time.Second)
+
+		for _, rateLimiter := range []workqueue.TypedRateLimiter[cache.ObjectName]{nil, own} {
+			rateLimiter = o.QueueOptions(controller.Options{RateLimiter: rateLimiter}).RateLimiter
+			var last time.Duration
+			for n := range 110 {
+				last = rateLimiter.When(cache.ObjectName{Name: strconv.Itoa(n)})
+			}
+			if last != 50*time.Second {
+				t.Errorf("the last of 110 keys waits for %v, want 50s: a burst of 10, and then 2 per second", last)
+			}
+		}
+	})
+}
+
 func TestQueueFlagsApplyWhereAControllerHasNoSetting(t *testing.T) {
-	o := parseOptions(t, "--retry-base-delay=10s", "--queue-share-high=7", "--queue-share-normal=6", "--queue-share-low=5")
+	o := parseOptions(t, "--retry-base-delay=10s", "--queue-share-high=7", "--queue-share-normal=6", "--queue-share-low=5",
+		"--queue-share-retry=4")
 
 	got := o.QueueOptions(controller.Options{Shares: map[controller.Priority]int{controller.PriorityNormal: 2}})
 
-	want := map[controller.Priority]int{controller.PriorityHigh: 7, controller.PriorityNormal: 2, controller.PriorityLow: 5}
+	want := map[controller.Priority]int{
+		controller.PriorityHigh: 7, controller.PriorityNormal: 2, controller.PriorityLow: 5, controller.PriorityRetry: 4,
+	}
 	if diff := cmp.Diff(want, got.Shares, cmpopts.IgnoreUnexported(Options{})); diff != "" {
 		t.Errorf("shares (-want +got):\n%s", diff)
 	}

@@ -79,7 +79,7 @@ func (v *controllerView) stepsUpTo(d diagnosis, s *snapshot, key cache.ObjectNam
 		{markPassed, atLeader, cmp.Or(status.Sanitize(s.standby.Why), "this process is the leader")},
 		{markPassed, atWatch, s.watchActivity(key.Namespace)},
 		{markPassed, atCache, "resourceVersion " + cmp.Or(versionOf(o), "none")},
-		{markPassed, atQueue, s.queueStep(key, recent, v.Queue.Options().Shares)},
+		{markPassed, atQueue, s.queueStep(key, recent)},
 		{markPassed, atWorker, s.describeReconciles(key, recent)},
 		{markPassed, atStatus, describeStatus(o)},
 	}

@@ -121,6 +121,7 @@ type setup struct {
 	live    map[string]any // what the API server responds, by path
 	options informer.Options
 	leader  *leaderelection.LeaderElector
+	order   workqueue.Queue[cache.ObjectName]
 }
 
 // fixture is a Handler for one controller. Its informer has synced, and its queue has no workers.
@@ -148,7 +149,7 @@ func start(t *testing.T, s setup) *fixture {
 		t.Fatalf("the informer has not synced: %v", err)
 	}
 
-	queue := newQueue(t, "webapp")
+	queue := newQueueWithOrder(t, "webapp", s.order)
 	handler := newHandler(t, config, s.leader, Target{
 		Resource:   webAppResource,
 		Queue:      queue,
@@ -173,8 +174,11 @@ func newHandler(t testing.TB, config *rest.Config, leader *leaderelection.Leader
 }
 
 // newQueue returns a queue that is shut down when the test ends.
-func newQueue(t testing.TB, name string) *controller.Queue {
+func newQueue(t testing.TB, name string) *controller.Queue { return newQueueWithOrder(t, name, nil) }
+
+func newQueueWithOrder(t testing.TB, name string, order workqueue.Queue[cache.ObjectName]) *controller.Queue {
 	queue := controller.NewQueue(name, controller.Options{
+		Order:       order,
 		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[cache.ObjectName](time.Minute, time.Minute), // no jitter
 	})
 	t.Cleanup(queue.ShutDown)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
@@ -108,6 +109,46 @@ func TestUsageCoversOnlyThePeriodForWhichAllOutcomesAreKnown(t *testing.T) {
 	})
 }
 
+func TestExplainSaysNothingAboutSharesWithACustomOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, setup{
+			cached: []any{webApp("web")}, live: map[string]any{webPath: webApp("web")}, order: workqueue.DefaultQueue[cache.ObjectName](),
+		})
+		f.occupyWorker("batch", "slow")
+		f.queue.Add(cache.NewObjectName("test", "first"))
+		f.queue.Add(cache.NewObjectName("prod", "web"))
+		time.Sleep(4 * time.Second)
+
+		got := queueStepOf(t, f.explainWeb(t))
+
+		want := `has waited for a worker for 4s, in a queue of 2 keys
+the workers are held by batch/slow (4s)
+batch used 100% of the worker time in the last 5m0s`
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("the queue's step (-want +got):\n%s", diff)
+		}
+	})
+}
+
+func TestExplainSaysThatTheRetriesAreAtTheirLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, setup{cached: []any{webApp("web")}, live: map[string]any{webPath: webApp("web")}})
+		for n := range controller.DefaultWorkers - 1 {
+			f.queue.AddWithPriority(cache.NewObjectName(fmt.Sprint("team-", n), "web"), controller.PriorityRetry)
+			f.queue.Get()
+		}
+		f.queue.AddWithPriority(cache.NewObjectName("prod", "web"), controller.PriorityRetry)
+
+		got := queueStepOf(t, f.explainWeb(t))
+
+		for _, want := range []string{"with priority Retry (share 1)", "the retries are at their limit of 4 workers, held by team-"} {
+			if !strings.Contains(got, want) {
+				t.Errorf("got the step %q, want %q in it", got, want)
+			}
+		}
+	})
+}
+
 func TestExplainSaysWhatAQueuedKeyWaitsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, setup{cached: []any{webApp("web")}, live: map[string]any{webPath: webApp("web")}})
@@ -124,10 +165,10 @@ func TestExplainSaysWhatAQueuedKeyWaitsBehind(t *testing.T) {
 
 		got := queueStepOf(t, f.explainWeb(t))
 
-		want := `has waited for a worker for 4s, with priority Low (share 1)
+		want := `has waited for a worker for 4s, with priority Low (share 16)
 behind 2 keys of the same namespace and priority
 competing with 1 other namespace of the same priority
-competing with 1 key of priority High (share 16)
+competing with 1 key of priority High (share 256)
 the workers are held by batch/slow-0 (46s), batch/slow-1 (36s), batch/slow-2 (26s), 1 more
 batch used 100% of the worker time in the last 5m0s`
 		if diff := cmp.Diff(want, got); diff != "" {

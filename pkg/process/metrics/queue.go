@@ -65,19 +65,22 @@ func (m *Queue) recordReconcile(outcome controller.Outcome) {
 }
 
 // Collector returns a collector for the metrics that m has recorded, and for the state of the queue
-// at the time of a scrape: its failing keys, and the time that its workers have spent.
+// at the time of a scrape: its failing and its waiting keys, and the time that its workers have
+// spent.
 func (m *Queue) Collector(queue *controller.Queue) prometheus.Collector {
 	return uncheckedCollector(func(samples chan<- prometheus.Metric) {
 		m.registry.Collect(samples)
-		collectFailing(samples, queue)
+		entries := queue.Entries()
+		collectFailing(samples, queue.Name(), entries)
+		collectLongestWaits(samples, queue.Name(), entries)
 		collectWorkerSeconds(samples, queue)
 	})
 }
 
-func collectFailing(samples chan<- prometheus.Metric, queue *controller.Queue) {
+func collectFailing(samples chan<- prometheus.Metric, name string, entries []controller.Entry) {
 	var failing, retrying int
 	var longest time.Duration
-	for _, e := range queue.Entries() {
+	for _, e := range entries {
 		if e.Last.ConsecutiveFailures > 0 {
 			failing++
 			longest = max(longest, time.Since(e.Last.FailingSince))
@@ -86,7 +89,7 @@ func collectFailing(samples chan<- prometheus.Metric, queue *controller.Queue) {
 			}
 		}
 	}
-	labels := prometheus.Labels{"controller": queue.Name()}
+	labels := prometheus.Labels{"controller": name}
 	samples <- gauge("steadwatch_failing_objects", "Number of objects whose latest reconcile failed.", labels, float64(failing))
 	samples <- gauge("steadwatch_retrying_objects", "Number of failing objects whose error is neither terminal, Invalid nor AlreadyExists.",
 		labels, float64(retrying))
@@ -94,11 +97,26 @@ func collectFailing(samples chan<- prometheus.Metric, queue *controller.Queue) {
 		labels, longest.Seconds())
 }
 
+// collectLongestWaits sends the age of the oldest queued key, for each priority. The histogram of
+// the waits cannot show that, because it counts a wait only when the wait has ended.
+func collectLongestWaits(samples chan<- prometheus.Metric, name string, entries []controller.Entry) {
+	longest := map[controller.Priority]time.Duration{}
+	for _, e := range entries {
+		if e.State == controller.StateQueued {
+			longest[e.Priority] = max(longest[e.Priority], time.Since(e.Since))
+		}
+	}
+	for priority := controller.PriorityRetry; priority <= controller.PriorityHigh; priority++ {
+		samples <- gauge("steadwatch_queue_longest_wait_seconds", "How long the oldest queued key has waited for a worker, by priority.",
+			prometheus.Labels{"controller": name, "priority": priority.String()}, longest[priority].Seconds())
+	}
+}
+
 // collectWorkerSeconds sends the total time that workers have spent on reconciles, for each
 // priority. It reads the time from the queue, which includes running reconciles. A counter that is
 // incremented after each reconcile would miss a reconcile that hangs.
 func collectWorkerSeconds(samples chan<- prometheus.Metric, queue *controller.Queue) {
-	for priority := range queue.Options().Shares {
+	for priority := controller.PriorityRetry; priority <= controller.PriorityHigh; priority++ {
 		labels := prometheus.Labels{"controller": queue.Name(), "priority": priority.String()}
 		seconds := queue.WorkerSeconds(priority)
 		samples <- counter("steadwatch_worker_seconds_total", "Total time that workers spent on reconciles, by priority.", labels, seconds)

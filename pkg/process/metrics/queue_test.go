@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/workqueue"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
@@ -69,8 +70,13 @@ func TestMetricsCountReconcilesAndFailingObjects(t *testing.T) {
 }
 
 func TestMetricsGiveWaitingAndWorkerTimeByPriority(t *testing.T) {
+	checkTimesByPriority(t, controller.Options{Workers: 1})
+	checkTimesByPriority(t, controller.Options{Workers: 1, Order: workqueue.DefaultQueue[cache.ObjectName]()})
+}
+
+func checkTimesByPriority(t *testing.T, o controller.Options) {
 	synctest.Test(t, func(t *testing.T) {
-		queue, r := runQueue(t, controller.Options{Workers: 1}, func(context.Context, cache.ObjectName) (controller.Result, error) {
+		queue, r := runQueue(t, o, func(context.Context, cache.ObjectName) (controller.Result, error) {
 			time.Sleep(10 * time.Second)
 			return controller.Result{}, nil
 		})
@@ -80,12 +86,15 @@ func TestMetricsGiveWaitingAndWorkerTimeByPriority(t *testing.T) {
 
 		testapi.Advance(4 * time.Second)
 		r.CheckMetrics("during the first reconcile", map[string]string{
-			`steadwatch_worker_seconds_total{controller="webapp",priority="High"}`: "4",
+			`steadwatch_worker_seconds_total{controller="webapp",priority="High"}`:       "4",
+			`steadwatch_queue_longest_wait_seconds{controller="webapp",priority="High"}`: "4",
 		})
 		testapi.Advance(time.Minute)
 		r.CheckMetrics("after both", map[string]string{
 			`steadwatch_worker_seconds_total{controller="webapp",priority="High"}`:         "20",
 			`steadwatch_worker_seconds_total{controller="webapp",priority="Low"}`:          "0",
+			`steadwatch_worker_seconds_total{controller="webapp",priority="Retry"}`:        "0",
+			`steadwatch_queue_longest_wait_seconds{controller="webapp",priority="High"}`:   "0",
 			`steadwatch_queue_duration_seconds_count{controller="webapp",priority="High"}`: "2",
 			`steadwatch_queue_duration_seconds_sum{controller="webapp",priority="High"}`:   "10",
 		})

@@ -6,7 +6,6 @@ type level struct {
 	share           float64
 	charged         float64 // the charged worker time in seconds, divided by share
 	maxRank         float64 // the highest rank that the level can have until its next turn (rule 3)
-	workerSeconds   float64 // the worker time that was actually used, for metrics
 	queued, running int
 
 	flows    map[string]*flow // keyed by namespace
@@ -24,7 +23,7 @@ func (l *level) rank() float64 {
 	return min(l.charged+deposit*float64(l.running)/l.share, l.maxRank)
 }
 
-// raiseTo applies rule 4 to a level without waiting flows. next is the level that has the turn.
+// raiseTo applies rule 4 to a level that cannot have a turn. next is the level that has the turn.
 func (l *level) raiseTo(next *level) {
 	charged := min(next.charged, next.maxRank)
 	l.charged, l.maxRank = max(l.charged, charged), max(l.maxRank, charged)
