@@ -32,7 +32,8 @@ All keys are enqueued at the start, in random order. Each --keys flag adds a gro
   retry-after=...    the retry delay that a failing reconcile requests with controller.RetryAfter
 
 While the workload runs, simulated users edit other objects in the namespaces of the first group (see --edit-interval).
-client-go's queue gets the same number of workers and the same timeout, and uses its default rate limiter.
+client-go's queue gets the same number of workers and the same timeout, and runs twice: with its default rate limiter,
+and with the capped rate limiter that the --retry flags describe. --queue-fifo gives Steadwatch's queue client-go's order.
 A million reconciles take up to half a minute to simulate.
 `
 
@@ -102,8 +103,8 @@ func addSettingFlags(flags *flag.FlagSet) *manager.Options {
 	managerFlags := new(flag.FlagSet)
 	settings := manager.NewOptions("simulate", managerFlags)
 	for _, name := range []string{
-		"workers", "workers-per-namespace", "reconcile-timeout", "retry-base-delay", "retry-max-delay",
-		"queue-share-high", "queue-share-normal", "queue-share-low",
+		"workers", "workers-per-namespace", "reconcile-timeout", "retry-base-delay", "retry-max-delay", "retry-qps", "retry-burst",
+		"queue-fifo", "queue-share-high", "queue-share-normal", "queue-share-low", "queue-share-retry",
 	} {
 		f := managerFlags.Lookup(name)
 		flags.Var(f.Value, name, f.Usage+" (same as the manager's flag)")

@@ -1,7 +1,7 @@
 // Command simulate runs a workload on Steadwatch's queue and on client-go's queue, and prints the
-// results side by side. It runs the real queue code on a fake clock, so simulating half an hour
-// takes seconds. docs/guides/tune-the-queue.md has examples, and "make simulate ARGS=-h" lists the
-// flags.
+// results side by side. client-go's queue runs twice: with its default rate limiter, and with ours.
+// It runs the real queue code on a fake clock, so simulating half an hour takes seconds.
+// docs/guides/tune-the-queue.md has examples, and "make simulate ARGS=-h" lists the flags.
 //
 // flags.go and group.go parse the settings and the workload. simulation.go runs the workload on
 // each of the queues in queues.go. report.go and plot.go show the results.
@@ -53,19 +53,23 @@ func runAsTest(f func(*testing.T)) {
 
 // run simulates the workload, writes the report to out, and saves the plot if one was asked for.
 func run(t *testing.T, c *config, out io.Writer) error {
-	peer, ours := compare(t, c)
-	if _, err := io.WriteString(out, report(c, peer, ours)); err != nil {
+	results := compare(t, c)
+	if _, err := io.WriteString(out, report(c, results)); err != nil {
 		return err
 	}
 	if c.plotFile == "" {
 		return nil
 	}
-	return savePlot(c, peer, ours)
+	return savePlot(c, results)
 }
 
-// compare runs the workload on client-go's queue and on ours.
-func compare(t *testing.T, c *config) (peer, ours *result) {
-	synctest.Test(t, func(*testing.T) { peer = simulate(c, runClientGo) })
-	synctest.Test(t, func(*testing.T) { ours = simulate(c, runSteadwatch) })
-	return peer, ours
+// comparison holds the result of each queue.
+type comparison struct{ clientGo, cappedClientGo, steadwatch *result }
+
+// compare runs the workload on each queue.
+func compare(t *testing.T, c *config) (results comparison) {
+	synctest.Test(t, func(*testing.T) { results.clientGo = simulate(c, runDefaultClientGo) })
+	synctest.Test(t, func(*testing.T) { results.cappedClientGo = simulate(c, runClientGo) })
+	synctest.Test(t, func(*testing.T) { results.steadwatch = simulate(c, runSteadwatch) })
+	return results
 }

@@ -22,14 +22,14 @@ const maxPoints = 360
 
 // savePlot writes the plot to c.plotFile. The plot is a column of panels, each with one line for
 // each queue.
-func savePlot(c *config, peer, ours *result) error {
+func savePlot(c *config, results comparison) error {
 	plot.DefaultFont.Variant = "Sans" // plot.New reads its font only from this variable
 	panels := [][]*plot.Plot{
-		{panel(c, "keys that have not converged", notConverged(c, peer), notConverged(c, ours))},
-		{panel(c, "reconciles per second", reconcileRate(c, peer), reconcileRate(c, ours))},
+		{panel(c, "keys that have not converged", results, notConverged)},
+		{panel(c, "reconciles per second", results, reconcileRate)},
 	}
-	if len(ours.edits) > 0 {
-		panels = append(panels, []*plot.Plot{panel(c, "latency of an edit, in seconds", editLatency(peer), editLatency(ours))})
+	if len(results.steadwatch.edits) > 0 {
+		panels = append(panels, []*plot.Plot{panel(c, "latency of an edit, in seconds", results, editLatency)})
 	}
 
 	width, height := 9*vg.Inch, vg.Length(len(panels))*2.4*vg.Inch
@@ -49,10 +49,11 @@ func savePlot(c *config, peer, ours *result) error {
 	return os.WriteFile(c.plotFile, image.Bytes(), 0o644)
 }
 
-func panel(c *config, title string, peer, ours plotter.XYs) *plot.Plot {
+func panel(c *config, title string, results comparison, points func(*config, *result) plotter.XYs) *plot.Plot {
+	peer, capped, ours := points(c, results.clientGo), points(c, results.cappedClientGo), points(c, results.steadwatch)
 	p := plot.New()
 	p.Title.Text, p.X.Label.Text, p.Legend.Top = title, "minutes", true
-	_, _, _, highest := plotter.XYRange(slices.Concat(peer, ours))
+	_, _, _, highest := plotter.XYRange(slices.Concat(peer, capped, ours))
 	top := 1.1 * highest
 
 	var outage time.Duration
@@ -66,11 +67,13 @@ func panel(c *config, title string, peer, ours plotter.XYs) *plot.Plot {
 	}
 
 	peerLine := &plotter.Line{XYs: peer, LineStyle: draw.LineStyle{Width: 2.5, Color: color.RGBA{230, 140, 0, 255}}}
+	cappedLine := &plotter.Line{XYs: capped, LineStyle: draw.LineStyle{Width: 4, Color: color.RGBA{150, 210, 170, 255}}}
 	ourLine := &plotter.Line{XYs: ours, LineStyle: draw.LineStyle{Width: 1.5, Color: color.RGBA{0, 100, 180, 255}}}
-	p.Add(peerLine, ourLine)
+	p.Add(cappedLine, peerLine, ourLine)
 	p.Legend.Add("client-go", peerLine)
+	p.Legend.Add("client-go, capped", cappedLine)
 	p.Legend.Add("Steadwatch", ourLine)
-	p.X.Min, p.X.Max = 0, 1.18*c.duration.Minutes() // leaves room for the legend
+	p.X.Min, p.X.Max = 0, 1.25*c.duration.Minutes() // leaves room for the legend
 	p.Y.Min, p.Y.Max = 0, top
 	p.X.Tick.Marker, p.Y.Tick.Marker = roundTicks(c.duration.Minutes()), roundTicks(top)
 	return p
@@ -127,7 +130,7 @@ func reconcileRate(c *config, r *result) (points plotter.XYs) {
 	return points
 }
 
-func editLatency(r *result) (points plotter.XYs) {
+func editLatency(_ *config, r *result) (points plotter.XYs) {
 	for _, edit := range r.edits {
 		points = append(points, plotter.XY{X: edit.at.Minutes(), Y: edit.latency.Seconds()})
 	}

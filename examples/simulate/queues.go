@@ -21,14 +21,20 @@ func runSteadwatch(ctx context.Context, o controller.Options, feed func(addFunc)
 	queue := controller.NewQueue("", o)
 	feed(queue.AddWithPriority)
 	silent := klog.NewContext(ctx, klog.Logger{})
-	// Run fails only for a handler with an unknown index, and there is no handler.
+	// Run fails only for invalid options, and parseFlags has validated them.
 	_ = queue.Run(silent, reconcile)
 }
 
-// runClientGo is the queueRunner for client-go's work queue. It uses the worker loop of
-// k8s.io/sample-controller, extended with a timeout and RequeueAfter.
+// runDefaultClientGo is like runClientGo, but uses client-go's default rate limiter.
+func runDefaultClientGo(ctx context.Context, o controller.Options, feed func(addFunc), reconcile controller.ReconcileFunc) {
+	o.RateLimiter = workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]()
+	runClientGo(ctx, o, feed, reconcile)
+}
+
+// runClientGo is the queueRunner for client-go's work queue with o.RateLimiter. It uses the worker
+// loop of k8s.io/sample-controller, extended with a timeout and RequeueAfter.
 func runClientGo(ctx context.Context, o controller.Options, feed func(addFunc), reconcile controller.ReconcileFunc) {
-	queue := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[cache.ObjectName]())
+	queue := workqueue.NewTypedRateLimitingQueue(o.RateLimiter)
 	feed(func(key cache.ObjectName, _ controller.Priority) { queue.Add(key) })
 
 	processNextItem := func() bool {

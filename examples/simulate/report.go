@@ -15,22 +15,24 @@ type row struct {
 }
 
 // report returns a table with a column for each queue.
-func report(c *config, peer, ours *result) string {
-	const format = "%-44s %16s %16s\n"
+func report(c *config, results comparison) string {
+	const format = "%-44s %16s %18s %16s\n"
 	var text strings.Builder
 	section := func(title string, rows []row) {
 		fmt.Fprintln(&text, title)
 		for _, r := range rows {
-			fmt.Fprintf(&text, format, "  "+r.label, r.value(peer), r.value(ours))
+			fmt.Fprintf(&text, format, "  "+r.label,
+				r.value(results.clientGo), r.value(results.cappedClientGo), r.value(results.steadwatch))
 		}
 	}
 
-	fmt.Fprintf(&text, format, fmt.Sprintf("%s with --workers=%d", round(c.duration), c.settings.Workers), "client-go", "Steadwatch")
+	title := fmt.Sprintf("%s with --workers=%d", round(c.duration), c.settings.Workers)
+	fmt.Fprintf(&text, format, title, "client-go", "client-go, capped", "Steadwatch")
 	for index, g := range c.groups {
 		section("--keys "+g.flag, groupRows(c, index))
 	}
-	if len(ours.edits) > 0 {
-		section(fmt.Sprint("edits: ", len(ours.edits)), editRows())
+	if edits := len(results.steadwatch.edits); edits > 0 {
+		section(fmt.Sprint("edits: ", edits), editRows())
 	}
 	return text.String()
 }

@@ -11,59 +11,57 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 )
 
-// The figures of these workloads can be worked out by hand.
+// The figures of these workloads can be worked out by hand. An asterisk stands for a figure that depends on the jitter.
 func TestReport(t *testing.T) {
 	tests := []struct{ name, args, want string }{
 		{
 			name: "a backlog",
 			args: "--keys count=100,takes=1s --workers 2 --workers-per-namespace 2 --duration 100s --edit-interval 0",
-			want: `1m40s with --workers=2 client-go Steadwatch
+			want: `1m40s with --workers=2 client-go client-go, capped Steadwatch
 --keys count=100,takes=1s
- all converged after 50s 50s
- reconciles 100 100
- workers held, mean 1.00 1.00
+ all converged after 50s 50s 50s
+ reconciles 100 100 100
+ workers held, mean 1.00 1.00 1.00
 `,
 		},
 		{
 			name: "too little time",
 			args: "--keys count=100,takes=3s --workers 1 --duration 10s --edit-interval 0",
-			want: `10s with --workers=1 client-go Steadwatch
+			want: `10s with --workers=1 client-go client-go, capped Steadwatch
 --keys count=100,takes=3s
- all converged after 97 did not 97 did not
- reconciles 4 4
- workers held, mean 1.00 1.00
+ all converged after 97 did not 97 did not 97 did not
+ reconciles 4 4 4
+ workers held, mean 1.00 1.00 1.00
 `,
 		},
 		{
 			name: "periodic keys, and edits that find a free worker",
 			args: "--keys count=2,takes=1s,every=9s --duration 95s",
-			want: `1m35s with --workers=5 client-go Steadwatch
+			want: `1m35s with --workers=5 client-go client-go, capped Steadwatch
 --keys count=2,takes=1s,every=9s
- all converged after 1s 1s
- longest interval between two reconciles 10s 10s
- reconciles 20 20
- workers held, mean 0.21 0.21
+ all converged after 1s 1s 1s
+ longest interval between two reconciles 10s 10s 10s
+ reconciles 20 20 20
+ workers held, mean 0.21 0.21 0.21
 edits: 9
- latency, median 5ms 5ms
- latency, 90th percentile 5ms 5ms
- latency, longest 5ms 5ms
+ latency, median 5ms 5ms 5ms
+ latency, 90th percentile 5ms 5ms 5ms
+ latency, longest 5ms 5ms 5ms
 `,
 		},
 		{
 			// client-go's backoff is 5 ms × (2^n - 1) after n failures, so its 15th attempt is at 82 s.
 			name: "an error that asks for a delay",
 			args: "--keys count=1,takes=1ms,outage=50s,retry-after=20s --duration 100s --edit-interval 0",
-			want: `1m40s with --workers=5 client-go Steadwatch
+			want: `1m40s with --workers=5 client-go client-go, capped Steadwatch
 --keys count=1,takes=1ms,outage=50s,retry-after=20s
- all converged, after the end of the outage 32s 10s
- reconciles 15 4
- calls per second while failing, mean 0.3 0.1
- calls in the busiest second 8 1
- workers held, mean 0.00 0.00
+ all converged, after the end of the outage 32s * 10s
+ reconciles 15 * 4
+ calls per second while failing, mean 0.3 * 0.1
+ calls in the busiest second 8 * 1
+ workers held, mean 0.00 0.00 0.00
 `,
 		},
 	}
@@ -76,8 +74,9 @@ edits: 9
 				t.Fatal(err)
 			}
 
-			if diff := cmp.Diff(test.want, spaces.ReplaceAllString(out.String(), " ")); diff != "" {
-				t.Errorf("report (-want +got):\n%s", diff)
+			want := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(test.want), `\*`, `\S+`) + "$")
+			if got := spaces.ReplaceAllString(out.String(), " "); !want.MatchString(got) {
+				t.Errorf("got the report:\n%s\nwant:\n%s", got, test.want)
 			}
 		})
 	}
@@ -86,7 +85,7 @@ edits: 9
 func TestTimeoutBoundsTheWaitOfAnEdit(t *testing.T) {
 	c := mustParse(t, "--keys count=10,takes=1h,namespaces=2 --reconcile-timeout 20s")
 
-	_, ours := compare(t, c)
+	ours := compare(t, c).steadwatch
 
 	if got := ours.editAt(100).latency; got < 15*time.Second || got > 21*time.Second {
 		t.Errorf("the slowest edit took %s, want about the timeout of 20s", got)
@@ -98,12 +97,12 @@ func TestEditsBesideAHungAndABusyNamespace(t *testing.T) {
 	c := mustParse(t, "--keys count=1,namespace=shop --keys count=10,takes=15m,failing,namespace=hung "+
 		"--keys count=4000,takes=1.1s,priority=normal,namespace=busy")
 
-	peer, ours := compare(t, c)
+	results := compare(t, c)
 
-	if got := ours.editAt(100).latency; got > 1200*time.Millisecond {
+	if got := results.steadwatch.editAt(100).latency; got > 1200*time.Millisecond {
 		t.Errorf("with our queue, the slowest edit took %s, want at most one reconcile of the busy namespace", got)
 	}
-	if got := peer.editAt(100).latency; got < 29*time.Minute {
+	if got := results.clientGo.editAt(100).latency; got < 29*time.Minute {
 		t.Errorf("with client-go's queue, the slowest edit took %s, want over 29 minutes", got)
 	}
 }
@@ -112,13 +111,28 @@ func TestEditsBesideAHungAndABusyNamespace(t *testing.T) {
 func TestRecoveryAfterAnOutage(t *testing.T) {
 	c := mustParse(t, "--keys count=100,outage=15m")
 
-	peer, ours := compare(t, c)
+	results := compare(t, c)
 
-	if got := ours.groups[0].converged; len(got) != 100 || got[99] > 15*time.Minute+31*time.Second {
-		t.Errorf("with our queue, keys converge at %v, want 100 within the maximum delay after the outage", got)
+	for name, r := range map[string]*result{"our queue": results.steadwatch, "the capped rate limiter": results.cappedClientGo} {
+		if got := r.groups[0].converged; len(got) != 100 || got[99] > 15*time.Minute+31*time.Second {
+			t.Errorf("with %s, keys converge at %v, want 100 within the maximum delay after the outage", name, got)
+		}
 	}
-	if got := peer.groups[0].converged; len(got) != 100 || got[99] < 20*time.Minute {
+	if got := results.clientGo.groups[0].converged; len(got) != 100 || got[99] < 20*time.Minute {
 		t.Errorf("with client-go's queue, keys converge at %v, want 100, the last over 5 minutes after the outage", got)
+	}
+}
+
+func TestFIFOFlagSelectsTheOrderOfClientGo(t *testing.T) {
+	const backlog = "--keys count=1000,takes=1s --workers 1 --duration 5m"
+
+	fair, fifo := compare(t, mustParse(t, backlog)), compare(t, mustParse(t, backlog+" --queue-fifo"))
+
+	if got := fair.steadwatch.editAt(50).latency; got > 2*time.Second {
+		t.Errorf("with the default order, the median edit took %s, want about one reconcile", got)
+	}
+	if got, want := fifo.steadwatch.editAt(50), fifo.clientGo.editAt(50); got != want {
+		t.Errorf("with the FIFO, got the median edit %+v, want the same as with client-go: %+v", got, want)
 	}
 }
 
