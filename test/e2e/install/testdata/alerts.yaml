@@ -11,7 +11,8 @@ tests:
   - {series: 'steadwatch_canary_last_observed_timestamp_seconds{instance="a"}', values: 0x2 120+60x17 stale}
   - {series: 'steadwatch_canary_last_observed_timestamp_seconds{instance="b"}', values: 0x22 1380+60x60}
   - {series: 'steadwatch_informer_stale{instance="a", resource="pods"}', values: 1x2 0x17 stale}
-  - {series: 'workqueue_depth{instance="a", name="snapshot"}', values: 0 5000-500x9 0x9 stale}
+  - {series: 'steadwatch_queue_longest_wait_seconds{instance="a", priority="Low"}', values: 0+60x10 0x9 stale}
+  - {series: 'steadwatch_queue_longest_wait_seconds{instance="b", priority="Retry"}', values: 600x60}
   promql_expr_test:
   - expr: &fired |
       count by (alertname, severity, namespace, name, shard, object_shard, watched_cluster, watched_namespace) (
@@ -26,7 +27,6 @@ tests:
   - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
   - {series: 'leader_election_master_status{instance="k", name="kube-scheduler"}', values: 0x60}
   - {series: 'leader_election_master_status{instance="m", name="kube-controller-manager"}', values: 1x60}
-  - {series: 'workqueue_depth{instance="m"}', values: 500x60}
   - {series: 'workqueue_longest_running_processor_seconds{instance="m"}', values: 9000x60}
   promql_expr_test:
   - expr: *fired
@@ -273,11 +273,11 @@ tests:
   - {series: 'steadwatch_canary_last_observed_timestamp_seconds{instance="a"}', values: 0x60}
   - {series: 'steadwatch_informer_stale{instance="a", resource="pods"}', values: 1x60}
   - {series: 'steadwatch_informer_failed_objects{instance="a", resource="pods"}', values: 1x60}
-  - {series: 'workqueue_depth{instance="a"}', values: 200x60}
+  - {series: 'steadwatch_queue_longest_wait_seconds{instance="a", priority="Low"}', values: 10x60}
   - {series: 'steadwatch_canary_last_observed_timestamp_seconds{instance="b"}', values: 0x60}
   - {series: 'steadwatch_informer_stale{instance="b", resource="pods"}', values: 1x60}
   - {series: 'steadwatch_informer_failed_objects{instance="b", resource="pods"}', values: 1x60}
-  - {series: 'workqueue_depth{instance="b"}', values: 200x60}
+  - {series: 'steadwatch_queue_longest_wait_seconds{instance="b", priority="Low"}', values: 10x60}
   - {series: 'steadwatch_informer_stale{instance="a", resource="secrets"}', values: 1x60}
   - {series: 'steadwatch_failing_objects{instance="a", controller="snapshot", namespace="system"}', values: 3x60}
   - {series: 'steadwatch_retrying_objects{instance="a", controller="snapshot"}', values: 1x60}

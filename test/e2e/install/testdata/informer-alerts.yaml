@@ -11,7 +11,6 @@ tests:
   - {series: 'steadwatch_informer_silent_watches_total{instance="a", resource="foos"}', values: 0x20 2x40}
   - {series: 'steadwatch_informer_forced_relists_total{instance="a", resource="foos"}', values: 0x20 1x40}
   - {series: 'leader_election_master_status{instance="a", name="foo"}', values: 0x60}
-  - {series: 'workqueue_depth{instance="a"}', values: 500x60}
   promql_expr_test:
   - expr: &fired |
       count by (alertname, severity, resource, watched_cluster) (count_over_time(ALERTS{alertstate="firing"}[1h]))
