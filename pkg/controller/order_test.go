@@ -89,6 +89,37 @@ func TestOptionsOfTheDefaultOrderConflictWithACustomOrder(t *testing.T) {
 	}
 }
 
+func TestOrderMustBeEmpty(t *testing.T) {
+	used := &stack{keys: []cache.ObjectName{key("a", "web")}}
+
+	if err := newQueue(t, Options{Order: used}).Validate(); !strings.Contains(fmt.Sprint(err), "Options.Order is not empty") {
+		t.Errorf("got the error %v, want one that names Options.Order", err)
+	}
+}
+
+// client-go's workqueue wakes no worker for a key that is already queued.
+func TestEditOfAQueuedRetryGetsTheReservedWorker(t *testing.T) {
+	for name, namespaces := range map[string]int{"of the queue": 10, "of the namespace": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			q := newQueue(t, Options{})
+			run(t, q, func(context.Context, cache.ObjectName) (Result, error) { <-t.Context().Done(); return Result{}, nil })
+			var last cache.ObjectName
+			for n := range 10 {
+				last = key(strconv.Itoa(n%namespaces), strconv.Itoa(n))
+				q.AddWithPriority(last, PriorityRetry)
+			}
+			synctest.Wait()
+			before := q.Len()
+
+			q.AddWithPriority(last, PriorityHigh)
+
+			if synctest.Wait(); q.Len() != before-1 {
+				t.Errorf("the last worker %s: got %d queued keys, want %d", name, q.Len(), before-1)
+			}
+		})
+	}
+}
+
 func TestHowManyWorkersHungRetriesHold(t *testing.T) {
 	for name, test := range map[string]struct {
 		options Options

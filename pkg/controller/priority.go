@@ -11,8 +11,8 @@ type Priority int
 
 const (
 	// PriorityRetry is the priority of failing objects that have not changed for a minute. A capped
-	// backoff keeps such objects coming back, so they get only a small share. With more than one
-	// worker, they never get the last worker of Queue.Run.
+	// backoff keeps such objects coming back, so they get only a small share. Queue.Run
+	// gives them neither its last worker nor the last worker that their namespace may use.
 	PriorityRetry Priority = iota - 1
 	// PriorityLow is the priority of healthy objects that have not changed recently. It applies to
 	// the initial list, resyncs and Result.RequeueAfter.

@@ -9,6 +9,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
+const needsDefaultOrder = "applies only to the default order: unset it, or use neither Options.Order nor --queue-fifo"
+
 // Validate returns an error if a number of workers or the timeout is negative, if an option
 // conflicts with Options.Order, or if EnqueueByIndex was given an index that does not exist. Run
 // calls Validate. If you run your own worker loop, call Validate before you start it. Handlers that
@@ -23,11 +25,12 @@ func (q *Queue) Validate() error {
 	case o.ReconcileTimeout < 0:
 		return fmt.Errorf("controller %s: Options.ReconcileTimeout is %v: want more than 0, or 0 for the default",
 			q.name, o.ReconcileTimeout)
+	case q.hasUsedOrder:
+		return fmt.Errorf("controller %s: Options.Order is not empty: create a new one for each queue", q.name)
 	case o.Order != nil && len(o.Shares) > 0:
-		return fmt.Errorf("controller %s: Options.Shares applies only to the default order: unset it, or unset Options.Order", q.name)
+		return fmt.Errorf("controller %s: Options.Shares %s", q.name, needsDefaultOrder)
 	case o.Order != nil && o.WorkersPerNamespace != 0:
-		return fmt.Errorf("controller %s: Options.WorkersPerNamespace applies only to the default order: unset it, or unset Options.Order",
-			q.name)
+		return fmt.Errorf("controller %s: Options.WorkersPerNamespace %s", q.name, needsDefaultOrder)
 	}
 	if err := q.indexes.validate(); err != nil {
 		return fmt.Errorf("controller %s: EnqueueByIndex: %w", q.name, err)

@@ -27,13 +27,15 @@ func (l load) bound(f flow) time.Duration {
 		}
 	}
 	W, L := float64(o.Workers), float64(o.WorkersPerNamespace)
-	A := W
-	if f.priority == PriorityRetry {
-		A = max(W-1, 1)
+	workersBeside := func(H float64) float64 {
+		if R := max(L-1, 1); f.priority == PriorityRetry {
+			return min(R, W-H*L, max(W-1, 1)-H*R)
+		}
+		return min(L, W-H*L)
 	}
-	F := min(L, A-L*float64(len(hung)))
+	F := workersBeside(float64(len(hung)))
 	if F < 1 { // The hung namespaces can hold all workers, so their reconciles count toward T.
-		F, hung = min(L, A), nil
+		F, hung = workersBeside(0), nil
 	}
 
 	T, D := 10.0, 0.0
@@ -316,6 +318,15 @@ func TestLoadsThatCanStarveKeys(t *testing.T) {
 				{namespace: "edited", priority: PriorityHigh, count: 4000, at: 30 * time.Minute, takes: time.Second},
 			},
 			group{priority: PriorityLow, count: 100, interval: time.Minute, takes: 10 * time.Millisecond}, time.Minute,
+		},
+		{
+			"retries beside the hung retries of one namespace", 5, []group{hung(10, PriorityRetry)}, every10s(PriorityRetry), time.Second,
+		},
+		{
+			// Whenever the quiet namespace frees its only worker, another retry is running.
+			"a retry in a busy namespace, with two workers and ten namespaces that fail slowly", 2,
+			append(failingIn(10), group{namespace: quiet, count: 30, takes: 1100 * time.Millisecond, then: isAddedAgain}),
+			group{priority: PriorityRetry, count: 1, at: 10 * time.Minute, takes: 10 * time.Millisecond}, 5 * time.Minute,
 		},
 		{
 			// The flow of the failing key is deleted during each backoff. Each namespace should still get half of the time.
