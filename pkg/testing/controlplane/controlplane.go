@@ -28,6 +28,11 @@ type Config struct {
 	// ExtraAPIServerArgs are added to kube-apiserver's arguments.
 	ExtraAPIServerArgs []string
 
+	// ExtraEtcdArgs are added to etcd's arguments. By default, etcd reports its progress every 5
+	// seconds, as it does under kubeadm. To turn that off, pass
+	// --watch-progress-notify-interval=24h.
+	ExtraEtcdArgs []string
+
 	// Dir is the directory for all data and logs. It must be empty or not exist yet, and Stop
 	// removes it. The default is a temporary directory.
 	Dir string

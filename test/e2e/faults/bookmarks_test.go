@@ -13,12 +13,15 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
 // TestBookmarks checks the model of bookmarks on which the idle timeout and the simulatedServer of pkg/informer rest.
 func TestBookmarks(t *testing.T) {
-	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	// With an etcd that reports its progress, every watch cache would advance by itself.
+	withoutProgress := controlplane.Config{ExtraEtcdArgs: []string{"--watch-progress-notify-interval=24h"}}
+	f := e2e.NewFixture(t, controlplane.ForTest(t, withoutProgress))
 	kinds := installKinds(f, 3)
 	t.Parallel()
 	events := corev1.SchemeGroupVersion.WithResource("events")
