@@ -40,10 +40,11 @@ func TestAPIServerLosesEtcd(t *testing.T) {
 	f.CreateApp()
 	e2e.Await(t, "the first rollout", deploymentHasImage(f, "web", "web:1"))
 	leader := f.Leader()
-	// The informers start last, so that their next consistent read is as far off as it can be.
 	original := startInformers(f, clientGo, balancer.Config(), resources[:1], f.Namespace)[0]
 	moving := startInformers(f, steadwatch, balancer.Config(), resources, f.Namespace)
 	stuck := startInformers(f, steadwatch, deadEnd.Config(), resources, f.Namespace)
+	// By now, a bookmark has advanced, so the informers have stopped sending probes.
+	time.Sleep(125 * time.Second)
 
 	f.Must(balancer.Route(f.ControlPlane.Config()))
 	toEtcd.setCut(true)
@@ -64,8 +65,8 @@ func TestAPIServerLosesEtcd(t *testing.T) {
 		})
 	}
 	for n, resource := range resources {
-		expect("with a healthy server, the cache of "+resource.Resource+" is current", 100*time.Second, isCached(f, moving[n], "change"))
-		expect("without one, the cache of "+resource.Resource+" is reported", 2*time.Minute, reportsError(stuck[n]))
+		expect("with a healthy server, the cache of "+resource.Resource+" is current", 155*time.Second, isCached(f, moving[n], "change"))
+		expect("without one, the cache of "+resource.Resource+" is reported", 195*time.Second, reportsError(stuck[n]))
 	}
 	expect("the controller has rolled out the change", 4*time.Minute, deploymentHasImage(f, "web", "web:2"))
 	checks.Wait()

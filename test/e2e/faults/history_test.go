@@ -36,7 +36,7 @@ import (
 var historyDuration = flag.Duration("history", 2*time.Minute, "for how long TestHistory writes")
 
 const (
-	historyKeys = 24 // more than the first page of a list
+	historyKeys = 24
 	// Only the first undecodableKeys keys ever fail to decode, so a List must be up to date for all
 	// other keys.
 	undecodableKeys = 8

@@ -23,9 +23,9 @@ import (
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
-// The default is long enough for two consistency checks of each informer. A shorter time
-// understates the load.
-var idleDuration = flag.Duration("idle", 11*time.Minute, "for how long TestIdleLoad counts")
+// The default is long enough for three consistency checks of each informer. A shorter time
+// distorts the load.
+var idleDuration = flag.Duration("idle", 16*time.Minute, "for how long TestIdleLoad counts")
 
 // hourlyLoad is the number of requests and new connections that informers cause in an hour.
 type hourlyLoad struct{ requests, connections int }
@@ -52,7 +52,7 @@ func TestIdleLoad(t *testing.T) {
 	}
 	events := []schema.GroupVersionResource{corev1.SchemeGroupVersion.WithResource("events")} // without a watch cache, so no bookmarks
 	shapes := []idleShape{
-		{"20 kinds", kinds, namespaces[:1], hourlyLoad{requests: 1_500, connections: math.MaxInt}},
+		{"20 kinds", kinds, namespaces[:1], hourlyLoad{requests: 320, connections: math.MaxInt}},
 		{"1 kind in 200 namespaces", kinds[:1], namespaces, hourlyLoad{requests: 3_600, connections: math.MaxInt}},
 		{"Events in 20 namespaces", events, namespaces[:20], hourlyLoad{requests: math.MaxInt, connections: 99}},
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/util/workqueue"
 )
 
@@ -48,18 +49,21 @@ func (u *UncertainKeys) Has(key string) bool {
 }
 
 // Run calls read for the keys in the set, one key at a time, until ctx is canceled. If read
-// succeeds, the key is removed from the set. If read fails, it is retried with backoff.
+// succeeds, the key is removed from the set. If read fails, it is retried with backoff, and no
+// sooner than a Retry-After header asks, up to a minute.
 func (u *UncertainKeys) Run(ctx context.Context, read func(context.Context, string) error) {
 	context.AfterFunc(ctx, u.queue.ShutDown)
 	delay := baseReadDelay
 	for ctx.Err() == nil {
-		if err := u.readNext(ctx, read); err == nil {
+		err := u.readNext(ctx, read)
+		if err == nil {
 			delay = baseReadDelay
 			continue
 		}
+		retryAfter, _ := apierrors.SuggestsClientDelay(err)
 		select {
 		case <-ctx.Done():
-		case <-time.After(delay):
+		case <-time.After(max(delay, min(time.Duration(retryAfter)*time.Second, time.Minute))):
 			delay = min(2*delay, maxReadDelay)
 		}
 	}
