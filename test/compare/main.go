@@ -12,7 +12,7 @@
 // The working directory must be the root of the repository, with the contenders in bin/. CPU time
 // and peak RSS come from /proc, so the command needs Linux. Keep the machine otherwise idle.
 //
-// Each part is implemented in the file with the same name, and fields.go has the second half of the part
+// Each part is implemented in the file with the same name, and quiet.go and fields.go have the rest of the part
 // informer. servers.go checks how the API server was compiled, measure.go starts the contenders and
 // measures them, stats.go summarizes the rounds, and report.go prints the tables.
 //
@@ -85,7 +85,7 @@ func main() {
 func runParts(names []string) {
 	parts := map[string]func(){
 		"lifecycle": compareLifecycle, "job": compareJob, "growth": compareGrowth, "churn": compareChurn, "shards": compareShards,
-		"informer": func() { compareInformers(); compareFields() },
+		"informer": func() { compareInformers(); compareQuietPods(); compareFields() },
 	}
 	if len(names) == 0 {
 		names = []string{"lifecycle", "job", "growth", "informer", "churn", "shards"}
