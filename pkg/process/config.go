@@ -39,8 +39,9 @@ func (o *Options) LoadConfig() (*rest.Config, error) {
 	return config, useOwnTransport(config)
 }
 
-// ClientConfig returns a copy of config with the rate limit o.QPS. Unless config sets them, the
-// copy has the user agent Name/Version, no other rate limit, and a timeout of one minute.
+// ClientConfig returns a copy of config that is limited to o.QPS requests per second, if that is
+// set. It also fills in what config leaves unset: the user agent becomes "Name/Version", the
+// timeout becomes one minute, and client-go's default rate limit is turned off.
 func (o *Options) ClientConfig(config *rest.Config) *rest.Config {
 	config = rest.CopyConfig(config)
 	config.UserAgent = cmp.Or(config.UserAgent, o.Name+"/"+o.WithDefaults().Version)
