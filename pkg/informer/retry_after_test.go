@@ -3,6 +3,7 @@ package informer
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +43,32 @@ func TestRetryAfterIsHonored(t *testing.T) {
 			}
 		})
 	}
+}
+
+// After some rejected watches, the informer sends a small list to learn whether a relist would work.
+func TestListBetweenThrottledWatchesHonorsRetryAfter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+			if kindOf(r) != listRequest {
+				throttle(w, 7)
+			}
+			return kindOf(r) != listRequest
+		})
+		startWidgetInformer(t, server.config(), Options{})
+
+		advance(59 * time.Second) // the regular probes start after a minute
+
+		times := slices.SortedFunc(slices.Values(slices.Concat(server.times(watchRequest), server.times(probeRequest))), time.Time.Compare)
+		if len(server.times(probeRequest)) == 0 {
+			t.Error("got no small list, want at least one")
+		}
+		for n := 1; n < len(times); n++ {
+			if gap := times[n].Sub(times[n-1]); gap < 7*time.Second {
+				t.Errorf("got a gap of %v before request %d, want at least 7s", gap, n)
+			}
+		}
+	})
 }
 
 func TestRetryAfterOfAServerErrorIsHonoredAndNoMore(t *testing.T) {

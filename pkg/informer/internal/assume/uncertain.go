@@ -5,8 +5,9 @@ import (
 	"sync"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/util/workqueue"
+
+	"github.com/steadwatch/steadwatch/pkg/informer/internal/apiserver"
 )
 
 // The initial and the maximum backoff of UncertainKeys.Run. They can be short, because Run sends
@@ -60,10 +61,9 @@ func (u *UncertainKeys) Run(ctx context.Context, read func(context.Context, stri
 			delay = baseReadDelay
 			continue
 		}
-		retryAfter, _ := apierrors.SuggestsClientDelay(err)
 		select {
 		case <-ctx.Done():
-		case <-time.After(max(delay, min(time.Duration(retryAfter)*time.Second, time.Minute))):
+		case <-time.After(max(delay, apiserver.RetryAfter(err))):
 			delay = min(2*delay, maxReadDelay)
 		}
 	}
