@@ -4,7 +4,9 @@ package faults
 
 import (
 	"errors"
+	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
@@ -43,8 +46,17 @@ func TestAPIServerLosesEtcd(t *testing.T) {
 	original := startInformers(f, clientGo, balancer.Config(), resources[:1], f.Namespace)[0]
 	moving := startInformers(f, steadwatch, balancer.Config(), resources, f.Namespace)
 	stuck := startInformers(f, steadwatch, deadEnd.Config(), resources, f.Namespace)
-	// By now, a bookmark has advanced, so the informers have stopped sending probes.
-	time.Sleep(125 * time.Second)
+	// The fault is found latest if bookmarks advance, because the informers then send no probes.
+	var lastProbe atomic.Pointer[time.Time]
+	lastProbe.Store(new(time.Now()))
+	deadEnd.Add(faultproxy.Rule{Match: func(r *http.Request) bool {
+		if r.URL.Query().Get("limit") == "1" {
+			lastProbe.Store(new(time.Now()))
+		}
+		return false
+	}})
+	_, err = e2e.TimeUntil(5*time.Minute, func() error { return e2e.Equal(time.Since(*lastProbe.Load()) > 65*time.Second, true) })
+	f.Check("no probe for more than a minute", err)
 
 	f.Must(balancer.Route(f.ControlPlane.Config()))
 	toEtcd.setCut(true)
