@@ -2,8 +2,10 @@ package informer
 
 import (
 	"context"
+	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 )
 
@@ -73,6 +75,12 @@ func (i *Informer) run(runContext context.Context) {
 		// yet.
 		cancelRequests()
 		i.source.client.Connection.Release()
+	})
+	start := time.Now()
+	i.background.Go(func() {
+		if cache.WaitFor(ctx, "", i.HasSyncedChecker()) {
+			i.firstSyncDuration.Store(int64(time.Since(start)))
+		}
 	})
 	i.background.Go(func() { i.source.client.RunProbes(ctx, i.checker.RequestCheck) })
 	i.background.Go(func() { i.runConsistencyChecks(ctx) })

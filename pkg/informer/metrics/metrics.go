@@ -44,6 +44,8 @@ func NewCollector(monitor *informer.Monitor) prometheus.Collector {
 	c.gauge("failed_objects", "Objects for which an index function or an event handler has failed.",
 		func(s informer.Status) float64 { return float64(len(s.Failed)) })
 	c.gauge("stale", "1 if the cache has not synced or may be stale.", isStale)
+	c.gauge("first_sync_duration_seconds", "Time from the start of the informer until its first list was in the cache. It is 0 until then.",
+		func(s informer.Status) float64 { return s.FirstSyncDuration.Seconds() })
 	c.gauge("lag_seconds", "Lower bound for how late the watch delivers changes. It is 0 while no changes arrive.",
 		func(s informer.Status) float64 { return s.Lag.Seconds() })
 	c.gauge("last_watch_activity_timestamp_seconds",
