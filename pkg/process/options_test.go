@@ -84,6 +84,7 @@ func TestValidateNamesTheInvalidFlag(t *testing.T) {
 		{"FIFO", "--queue-fifo", ""},
 		{"FIFO with a share", "--queue-fifo;--queue-share-low=4", "--queue-share-low has no effect with --queue-fifo"},
 		{"FIFO with a limit", "--queue-fifo;--workers-per-namespace=2", "--workers-per-namespace has no effect with --queue-fifo"},
+		{"client CA without TLS", "--metrics-client-ca-file=ca.crt", "--metrics-client-ca-file needs TLS: also set --metrics-cert-path"},
 		{"no shutdown timeout", "--shutdown-timeout=0", "--shutdown-timeout: want more than 0"},
 		{"no canary", "--watch-canary-interval=0", ""},
 		{"unhealthy after two canary writes", "--watch-canary-unhealthy-after=2m", ""},

@@ -1,0 +1,119 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/util/cert"
+	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/logfilter"
+)
+
+// reloadInterval is the shortest time between two reads of the certificate files, so that a flood
+// of handshakes does not cause a flood of reads.
+const reloadInterval = time.Second
+
+// MetricsTLSConfig returns the TLSConfig for the http.Server of the metrics, or nil if
+// o.MetricsCertDir is empty. It returns an error that names the flag if a file is missing or
+// invalid.
+//
+// A renewed certificate or client CA needs no restart. It applies to every handshake that starts at
+// least one second after the files have changed. Open connections are not affected. While the files
+// are invalid, for example because only one file of the pair is written yet, handshakes use the
+// last valid files. The error is then logged to the logger of the handshake, once a minute.
+//
+// The server accepts TLS 1.2 and later, and does not offer HTTP/2.
+func (o *Options) MetricsTLSConfig() (*tls.Config, error) {
+	if o.MetricsCertDir == "" {
+		return nil, o.validateMetricsTLS()
+	}
+	files := &certificateFiles{certDir: o.MetricsCertDir, clientCAFile: o.MetricsClientCAFile}
+	if err := files.load(); err != nil {
+		return nil, err
+	}
+	return &tls.Config{GetConfigForClient: files.configForClient}, nil
+}
+
+func (o *Options) validateMetricsTLS() error {
+	if o.MetricsClientCAFile != "" && o.MetricsCertDir == "" {
+		return errors.New("--metrics-client-ca-file needs TLS: also set --metrics-cert-path")
+	}
+	return nil
+}
+
+// certificateFiles holds the last valid content of a server's certificate, key and client CA.
+type certificateFiles struct {
+	certDir, clientCAFile string
+
+	mu          sync.Mutex
+	certificate tls.Certificate
+	clientCAs   *x509.CertPool // nil if clients need no certificate
+	loadedAt    time.Time
+	errorLog    logfilter.Filter
+}
+
+// configForClient returns the configuration for one handshake.
+func (f *certificateFiles) configForClient(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.loadedAt) >= reloadInterval {
+		f.reload(hello.Context())
+	}
+	config := &tls.Config{
+		MinVersion:   tls.VersionTLS12,
+		Certificates: []tls.Certificate{f.certificate},
+		// A resumed session would skip the certificates, and so outlast their renewal.
+		SessionTicketsDisabled: true,
+	}
+	if f.clientCAs != nil {
+		config.ClientAuth, config.ClientCAs = tls.RequireAndVerifyClientCert, f.clientCAs
+	}
+	return config, nil
+}
+
+// reload is like load, but logs the error.
+func (f *certificateFiles) reload(ctx context.Context) {
+	if err := f.load(); err != nil {
+		if f.errorLog.Failure(err) {
+			klog.FromContext(ctx).Error(err, "Cannot reload the TLS files of the metrics, keeping the last valid files")
+		}
+	} else if failedFor, shouldLog := f.errorLog.Success(); shouldLog {
+		klog.FromContext(ctx).Info("TLS files of the metrics are valid again", "failedFor", failedFor)
+	}
+}
+
+// load reads the files. It reads the client CA even if the certificate is invalid, so that a CA can
+// always be removed.
+func (f *certificateFiles) load() error {
+	f.loadedAt = time.Now()
+	return cmp.Or(f.loadCertificate(), f.loadClientCAs())
+}
+
+func (f *certificateFiles) loadCertificate() error {
+	certificate, err := tls.LoadX509KeyPair(filepath.Join(f.certDir, "tls.crt"), filepath.Join(f.certDir, "tls.key"))
+	if err != nil {
+		return fmt.Errorf("--metrics-cert-path=%s: want a directory with a matching tls.crt and tls.key in PEM format: %w", f.certDir, err)
+	}
+	f.certificate = certificate
+	return nil
+}
+
+func (f *certificateFiles) loadClientCAs() error {
+	if f.clientCAFile == "" {
+		return nil
+	}
+	pool, err := cert.NewPool(f.clientCAFile)
+	if err != nil {
+		return fmt.Errorf("--metrics-client-ca-file=%s: want a file with CA certificates in PEM format: %w", f.clientCAFile, err)
+	}
+	f.clientCAs = pool
+	return nil
+}

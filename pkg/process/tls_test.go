@@ -1,0 +1,153 @@
+package process
+
+import (
+	"context"
+	"crypto"
+	"crypto/tls"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/util/cert"
+	"k8s.io/client-go/util/keyutil"
+	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
+)
+
+// test/e2e/install tests these functions in the binary, with a real Prometheus.
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// keyPair is a self-signed certificate and its key, in PEM format. The certificate is its own CA.
+type keyPair struct{ certificate, key []byte }
+
+func newKeyPair(name string) keyPair {
+	key := must(keyutil.MakeEllipticPrivateKeyPEM())
+	certificate := must(cert.NewSelfSignedCACert(cert.Config{CommonName: name}, must(keyutil.ParsePrivateKeyPEM(key)).(crypto.Signer)))
+	return keyPair{must(cert.EncodeCertificates(certificate)), key}
+}
+
+// writeFiles writes the given files to dir. It removes a file whose content is nil.
+func writeFiles(t *testing.T, dir string, files map[string][]byte) {
+	t.Helper()
+	for name, content := range files {
+		err := os.WriteFile(dir+"/"+name, content, 0o600)
+		if content == nil {
+			err = os.Remove(dir + "/" + name)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestInvalidTLSFileIsOneErrorThatNamesTheFlag(t *testing.T) {
+	server, other := newKeyPair("server"), newKeyPair("other")
+	for name, test := range map[string]struct {
+		changed map[string][]byte
+		wantErr string
+	}{
+		"valid":              {nil, ""},
+		"no certificate":     {map[string][]byte{"tls.crt": nil}, "--metrics-cert-path="},
+		"no key":             {map[string][]byte{"tls.key": nil}, "tls.key: no such file"},
+		"another key":        {map[string][]byte{"tls.key": other.key}, "private key does not match"},
+		"no CA":              {map[string][]byte{"ca.crt": nil}, "--metrics-client-ca-file="},
+		"empty CA":           {map[string][]byte{"ca.crt": {}}, "--metrics-client-ca-file="},
+		"a key as the CA":    {map[string][]byte{"ca.crt": other.key}, "want a file with CA certificates"},
+		"everything missing": {map[string][]byte{"tls.crt": nil, "tls.key": nil, "ca.crt": nil}, "--metrics-cert-path="},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			writeFiles(t, dir, map[string][]byte{"tls.crt": server.certificate, "tls.key": server.key, "ca.crt": other.certificate})
+			writeFiles(t, dir, test.changed)
+
+			_, err := parseOptions(t, "--metrics-cert-path="+dir, "--metrics-client-ca-file="+dir+"/ca.crt").MetricsTLSConfig()
+
+			testapi.CheckError(t, "MetricsTLSConfig", err, test.wantErr)
+			if err != nil && strings.Contains(err.Error(), "\n") {
+				t.Errorf("got %q, want one line", err)
+			}
+		})
+	}
+}
+
+func TestHandshakesUseTheLastValidFiles(t *testing.T) {
+	first, second, oldClient, newClient := newKeyPair("first"), newKeyPair("second"), newKeyPair("old"), newKeyPair("new")
+	dir := t.TempDir()
+	writeFiles(t, dir, map[string][]byte{"tls.crt": first.certificate, "tls.key": first.key, "ca.crt": oldClient.certificate})
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.TLS = must((&Options{MetricsCertDir: dir, MetricsClientCAFile: dir + "/ca.crt"}).MetricsTLSConfig())
+	ctx, logged := testapi.WithLog(t.Context())
+	server.Config.BaseContext = func(net.Listener) context.Context { return ctx }
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	sessions := map[*keyPair]tls.ClientSessionCache{
+		&oldClient: tls.NewLRUClientSessionCache(1), &newClient: tls.NewLRUClientSessionCache(1),
+	}
+	// serverSeenBy returns the name in the server's certificate, or "refused".
+	serverSeenBy := func(client *keyPair) string {
+		config := &tls.Config{InsecureSkipVerify: true, ClientSessionCache: sessions[client]}
+		if client != nil {
+			config.Certificates = []tls.Certificate{must(tls.X509KeyPair(client.certificate, client.key))}
+		}
+		response, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: config}}).Get(server.URL)
+		if err != nil {
+			return "refused"
+		}
+		defer response.Body.Close()
+		return response.TLS.PeerCertificates[0].Subject.CommonName
+	}
+
+	for _, step := range []struct {
+		name             string
+		changed          map[string][]byte
+		wantOld, wantNew string
+	}{
+		{"at the start", nil, "first", "refused"},
+		{"half of the pair is written", map[string][]byte{"tls.crt": second.certificate}, "first", "refused"},
+		{"the CA is replaced meanwhile", map[string][]byte{"ca.crt": newClient.certificate}, "refused", "first"},
+		{"the pair is complete", map[string][]byte{"tls.key": second.key}, "refused", "second"},
+		{"all files are gone", map[string][]byte{"tls.crt": nil, "tls.key": nil, "ca.crt": nil}, "refused", "second"},
+	} {
+		writeFiles(t, dir, step.changed)
+		time.Sleep(reloadInterval)
+		got := [...]string{serverSeenBy(&oldClient), serverSeenBy(&newClient), serverSeenBy(nil)}
+		if want := [...]string{step.wantOld, step.wantNew, "refused"}; got != want {
+			t.Errorf("%s: the old client, the new client and a client without a certificate got %q, want %q", step.name, got, want)
+		}
+	}
+	if got := logged(); strings.Count(got, "Cannot reload") != 2 || strings.Count(got, "valid again") != 1 {
+		t.Errorf("got this log, want two errors and one recovery:\n%s", got)
+	}
+}
+
+func TestErrorLogLimitsOnlyFailedHandshakes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, logged := testapi.WithLog(t.Context())
+		errorLog := newErrorLog(klog.FromContext(ctx))
+
+		for range 150 {
+			errorLog.Printf("http: TLS handshake error from 10.0.0.1:1: %s", strings.Repeat("x", 60_000))
+			time.Sleep(time.Second)
+		}
+		errorLog.Print("http: panic serving 10.0.0.1:1")
+
+		if got := logged(); strings.Count(got, "TLS handshake failed") != 3 || !strings.Contains(got, "panic") || len(got) > 2000 {
+			t.Errorf("got %d bytes, want three short lines about handshakes, and the panic:\n%.3000s", len(got), got)
+		}
+	})
+}
