@@ -188,6 +188,47 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
+              httpRoute:
+                description: httpRoute specifies the labels and annotations of the
+                  HTTPRoute.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      annotations are additional annotations to set on the HTTPRoute, such as those that
+                      external-dns reads. Their keys and values can have 65,536 characters in total.
+                    maxProperties: 128
+                    type: object
+                    x-kubernetes-validations:
+                    - message: annotations with the prefix steadwatch.tejo.dev/ are
+                        reserved for the controller. Remove these annotations
+                      rule: self.all(key, !key.startsWith('steadwatch.tejo.dev/'))
+                    - message: the keys and values can have 65536 characters in total.
+                        Remove large annotations
+                      rule: self.map(key, size(key) + size(self[key])).sum() <= 65536
+                  labels:
+                    additionalProperties:
+                      description: |-
+                        LabelValue is the value of a label. It has at most 63 letters, digits, '-', '_' and '.'. Unless
+                        it is empty, it starts and ends with a letter or a digit.
+                      maxLength: 63
+                      pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                      type: string
+                    description: labels are additional labels to set on the HTTPRoute.
+                      They take precedence over commonLabels.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: each key must be a valid label key, such as team or
+                        example.com/cost-center
+                      rule: self.all(key, !format.qualifiedName().validate(key).hasValue())
+                    - message: the label app.kubernetes.io/managed-by and labels with
+                        the prefix steadwatch.tejo.dev/ are reserved for the controller.
+                        Remove these labels
+                      rule: self.all(key, key != 'app.kubernetes.io/managed-by' &&
+                        !key.startsWith('steadwatch.tejo.dev/'))
+                type: object
               timeout:
                 description: |-
                   timeout is the maximum duration of a request. Must be between 1ms and 24h, in whole

@@ -283,6 +283,25 @@ func TestCommonLabelsSchema(t *testing.T) {
 	})
 }
 
+func TestHTTPRouteSchema(t *testing.T) {
+	annotations := func(members string) string { return `"httpRoute":{"annotations":{` + members + `}}` }
+	labels := func(members string) string { return `"httpRoute":{"labels":{` + members + `}}` }
+	ofSize := func(size int) string { return annotations(`"a":"b","c":"` + strings.Repeat("x", size-3) + `"`) }
+	const reserved = "reserved for the controller"
+	kind := networking.SchemeGroupVersion.WithKind("ApplicationRoute")
+	runSchemaCases[networking.ApplicationRoute](t, kind, minimalRouteSpec, map[string]schemaCase{
+		"external-dns":   {reason: "the field exists for this", spec: annotations(`"external-dns.alpha.kubernetes.io/ttl":"60"`)},
+		"empty":          {reason: "the sum of no sizes is 0", spec: annotations(``)},
+		"at the limit":   {reason: "the bound is included", spec: ofSize(65536)},
+		"too large":      {reason: "the controller caches them", spec: ofSize(65537), wantRejection: "65536 characters in total"},
+		"number":         {reason: "it breaks the string", spec: annotations(`"a":1`), wantRejection: "spec.httpRoute.annotations.a"},
+		"reserved":       {reason: "it could hide a change", spec: annotations(`"steadwatch.tejo.dev/a":"a"`), wantRejection: reserved},
+		"label":          {reason: "this is a valid label", spec: labels(`"team":"a"`)},
+		"shard":          {reason: "it would hide the child", spec: labels(`"steadwatch.tejo.dev/shard":"a"`), wantRejection: reserved},
+		"key with space": {reason: "no child can have it", spec: labels(`"a b":"a"`), wantRejection: "must be a valid label key"},
+	})
+}
+
 // runSchemaCases creates an object for each case in a separate namespace. Every accepted object
 // must decode into T.
 func runSchemaCases[T any](t *testing.T, kind schema.GroupVersionKind, minimalSpec string, cases map[string]schemaCase) {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
@@ -17,10 +16,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 )
 
-// childLabels returns the labels for the HTTPRoute and the ListenerSet of route.
-func childLabels(route *v1alpha1.ApplicationRoute) labels.Set {
-	return labels.Merge(route.Spec.CommonLabels, labels.Set{"app.kubernetes.io/managed-by": "steadwatch"})
-}
+// ownLabels are set on every child. They take precedence over the labels in the spec.
+var ownLabels = map[string]string{"app.kubernetes.io/managed-by": "steadwatch"}
 
 // desiredHTTPRoute returns the apply configuration for the HTTPRoute of route.
 //
@@ -39,7 +36,11 @@ func desiredHTTPRoute(route *v1alpha1.ApplicationRoute, gateway cache.ObjectName
 	for _, h := range route.Spec.Hostnames {
 		spec.WithHostnames(gatewayv1.Hostname(h))
 	}
-	return gatewayv1ac.HTTPRoute(route.Name, route.Namespace).WithLabels(childLabels(route)).WithSpec(spec)
+	httpRoute := gatewayv1ac.HTTPRoute(route.Name, route.Namespace).WithLabels(route.Spec.CommonLabels).WithSpec(spec)
+	if h := route.Spec.HTTPRoute; h != nil {
+		httpRoute.WithLabels(h.Labels).WithAnnotations(h.Annotations)
+	}
+	return httpRoute.WithLabels(ownLabels)
 }
 
 // desiredParent returns the parent reference for the HTTPRoute of route. The parent is the route's
@@ -101,7 +102,7 @@ func desiredListenerSet(route *v1alpha1.ApplicationRoute, gateway cache.ObjectNa
 			WithTLS(gatewayv1ac.ListenerTLSConfig().WithMode(gatewayv1.TLSModeTerminate).WithCertificateRefs(certificate)).
 			WithAllowedRoutes(gatewayv1ac.AllowedRoutes().WithNamespaces(sameNamespace)))
 	}
-	return gatewayv1ac.ListenerSet(route.Name, route.Namespace).WithLabels(childLabels(route)).WithSpec(spec)
+	return gatewayv1ac.ListenerSet(route.Name, route.Namespace).WithLabels(route.Spec.CommonLabels).WithLabels(ownLabels).WithSpec(spec)
 }
 
 // listenerName returns a unique listener name for hostname. A listener name cannot contain "*", so

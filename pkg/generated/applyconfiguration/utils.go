@@ -31,6 +31,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &networkingv1alpha1.BackendApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("GatewayReference"):
 		return &networkingv1alpha1.GatewayReferenceApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("HTTPRoute"):
+		return &networkingv1alpha1.HTTPRouteApplyConfiguration{}
 
 		// Group=platform.tejo.dev, Version=v1alpha1
 	case platformv1alpha1.SchemeGroupVersion.WithKind("Service"):

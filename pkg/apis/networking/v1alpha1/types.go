@@ -92,6 +92,31 @@ type ApplicationRouteSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.all(key, !format.qualifiedName().validate(key).hasValue())",message="each key must be a valid label key, such as team or example.com/cost-center"
 	// +kubebuilder:validation:XValidation:rule="self.all(key, key != 'app.kubernetes.io/managed-by' && !key.startsWith('steadwatch.tejo.dev/'))",message="the label app.kubernetes.io/managed-by and labels with the prefix steadwatch.tejo.dev/ are reserved for the controller. Remove these labels"
 	CommonLabels map[string]LabelValue `json:"commonLabels,omitempty"`
+
+	// httpRoute specifies the labels and annotations of the HTTPRoute.
+	//
+	// +optional
+	HTTPRoute *HTTPRoute `json:"httpRoute,omitempty"`
+}
+
+// HTTPRoute specifies the labels and annotations of an ApplicationRoute's HTTPRoute.
+type HTTPRoute struct {
+	// labels are additional labels to set on the HTTPRoute. They take precedence over commonLabels.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxProperties=64
+	// +kubebuilder:validation:XValidation:rule="self.all(key, !format.qualifiedName().validate(key).hasValue())",message="each key must be a valid label key, such as team or example.com/cost-center"
+	// +kubebuilder:validation:XValidation:rule="self.all(key, key != 'app.kubernetes.io/managed-by' && !key.startsWith('steadwatch.tejo.dev/'))",message="the label app.kubernetes.io/managed-by and labels with the prefix steadwatch.tejo.dev/ are reserved for the controller. Remove these labels"
+	Labels map[string]LabelValue `json:"labels,omitempty"`
+
+	// annotations are additional annotations to set on the HTTPRoute, such as those that
+	// external-dns reads. Their keys and values can have 65,536 characters in total.
+	//
+	// +optional
+	// +kubebuilder:validation:MaxProperties=128
+	// +kubebuilder:validation:XValidation:rule="self.all(key, !key.startsWith('steadwatch.tejo.dev/'))",message="annotations with the prefix steadwatch.tejo.dev/ are reserved for the controller. Remove these annotations"
+	// +kubebuilder:validation:XValidation:rule="self.map(key, size(key) + size(self[key])).sum() <= 65536",message="the keys and values can have 65536 characters in total. Remove large annotations"
+	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
 // LabelValue is the value of a label. It has at most 63 letters, digits, '-', '_' and '.'. Unless

@@ -37,6 +37,8 @@ type ApplicationRouteSpecApplyConfiguration struct {
 	Gateway *GatewayReferenceApplyConfiguration `json:"gateway,omitempty"`
 	// commonLabels are additional labels to set on the HTTPRoute and the ListenerSet.
 	CommonLabels map[string]string `json:"commonLabels,omitempty"`
+	// httpRoute specifies the labels and annotations of the HTTPRoute.
+	HTTPRoute *HTTPRouteApplyConfiguration `json:"httpRoute,omitempty"`
 }
 
 // ApplicationRouteSpecApplyConfiguration constructs a declarative configuration of the ApplicationRouteSpec type for use with
@@ -103,5 +105,13 @@ func (b *ApplicationRouteSpecApplyConfiguration) WithCommonLabels(entries map[st
 	for k, v := range entries {
 		b.CommonLabels[k] = v
 	}
+	return b
+}
+
+// WithHTTPRoute sets the HTTPRoute field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the HTTPRoute field is set to the value of the last call.
+func (b *ApplicationRouteSpecApplyConfiguration) WithHTTPRoute(value *HTTPRouteApplyConfiguration) *ApplicationRouteSpecApplyConfiguration {
+	b.HTTPRoute = value
 	return b
 }
