@@ -29,6 +29,35 @@ resources:
   limits:
     memory: 512Mi
 
+# The security contexts of the pods and of the container. Your fields are merged into these defaults, which pass the Pod
+# Security level "restricted". To remove a default, set it to null.
+securityContext:
+  runAsNonRoot: true
+  seccompProfile:
+    type: RuntimeDefault
+containerSecurityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+# Additional environment variables, volumes and mounts, as in a PodSpec. For example, extraEnv: [{name: GODEBUG, value: fips140=on}].
+extraEnv: []
+volumes: []
+volumeMounts: []
+
+serviceAccount:
+  # If this is false, the ServiceAccount must already exist in the release's namespace, and you must set its name.
+  create: true
+  # The default is steadwatch.
+  name: ""
+  annotations: {}
+  labels: {}
+  # automountServiceAccountToken: false
+
+# If a policy forbids the automatic mount, mount a projected token at /var/run/secrets/kubernetes.io/serviceaccount instead.
+# automountServiceAccountToken: false
+
 # Labels for every object of the chart, including the CRDs and the pods. They are never added to a selector.
 commonLabels: {}
 # Labels and annotations for the pods. podLabels takes precedence over commonLabels.
@@ -43,6 +72,16 @@ priorityClassName: ""
 # The node label over which the replicas are spread.
 topologyKey: kubernetes.io/hostname
 
+# See docs/guides/encrypt-metrics.md. Both Secrets are in the release's namespace, and have the keys tls.crt, tls.key and ca.crt.
+metrics:
+  tls:
+    # The Secret with the controller's certificate. If it is set, the metrics are served over HTTPS.
+    secretName: ""
+    # The DNS name in that certificate, which Prometheus verifies.
+    serverName: steadwatch-metrics
+    # The Secret with the certificate of Prometheus. If it is set, the metrics require a certificate from the CA in its ca.crt.
+    clientSecretName: ""
+
 monitoring:
   # Creates a PodMonitor, a PrometheusRule and a ConfigMap with the Grafana dashboard. Requires prometheus-operator.
   enabled: false
@@ -50,15 +89,32 @@ monitoring:
   labels: {}
 
 networkPolicy:
-  # Admits only connections to the metrics port, from namespaces labeled metrics=enabled.
   enabled: false
+  # The rules for incoming connections. Kubelet probes and port forwarding are not subject to them.
+  ingress:
+  - from:
+    - namespaceSelector:
+        matchLabels:
+          metrics: enabled
+    ports:
+    - port: metrics
+  # The rules for outgoing connections, which must admit the API server. Without rules, egress is not restricted.
+  egress: []
 
 flowSchema:
   # Sends the requests for the Leases to the priority level leader-election of API Priority and Fairness, so that the
   # leader stays while other clients overload the API server.
   enabled: false
 
+crds:
+  # If this is false, install manifests/crd yourself.
+  enabled: true
+  # Keeps the CRDs on uninstall. Deleting the CRDs deletes every WebApp and ApplicationRoute, and the applications with them.
+  keep: true
+
 rbac:
+  # If this or global.rbac.create is false, the chart creates no roles and no bindings, and you must create them yourself.
+  create: true
   # Reports missing TLS Secrets on ApplicationRoutes. The controller requests only metadata, but RBAC cannot
   # restrict it to that: it is then allowed to read every Secret in its namespaces.
   tlsSecrets: false

@@ -6,10 +6,20 @@ shard, or "" for the Deployment that reconciles the objects without a shard labe
 steadwatch{{ if . }}-shard-{{ . }}{{ end }}
 {{- end }}
 
+{{/* The quoted name of the controller's ServiceAccount. */}}
+{{- define "steadwatch.serviceAccountName" -}}
+{{ .Values.serviceAccount.name | default "steadwatch" | quote }}
+{{- end }}
+
+{{/* "true" if the chart creates roles and bindings, and nothing otherwise. cert-manager's chart has this switch under global. */}}
+{{- define "steadwatch.createsRBAC" -}}
+{{ if and .Values.rbac.create (dig "rbac" "create" true (.Values.global | default dict)) }}true{{ end }}
+{{- end }}
+
 {{/* The controller's ServiceAccount, as the subject of a RoleBinding or ClusterRoleBinding. */}}
 {{- define "steadwatch.subject" -}}
 - kind: ServiceAccount
-  name: steadwatch
+  name: {{ include "steadwatch.serviceAccountName" . }}
   namespace: {{ .Release.Namespace | quote }}
 {{- end }}
 

@@ -3,12 +3,16 @@ The generated CRDs of crd/, with the value commonLabels and one more annotation.
 because deleting a CRD deletes all of its objects, and the applications with them. They are not in Helm's own directory
 crds/, which Helm never upgrades.
 */}}
+{{- if .Values.crds.enabled }}
 {{- range $path, $_ := .Files.Glob "crd/*.tejo.dev_*.yaml" }}
 {{- $crd := $.Files.Get $path | fromYaml }}
-{{- $_ := set $crd.metadata.annotations "helm.sh/resource-policy" "keep" }}
+{{- if $.Values.crds.keep }}
+  {{- $_ := set $crd.metadata.annotations "helm.sh/resource-policy" "keep" }}
+{{- end }}
 {{- with $.Values.commonLabels }}
   {{- $_ := set $crd.metadata "labels" . }}
 {{- end }}
 ---
 {{ toYaml $crd }}
+{{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- $tls := .Values.metrics.tls }}
 {{- /* One Deployment for the objects without a shard label (""), and one for each shard. */}}
 {{- range $shard := prepend (.Values.shards | default list) "" }}
 {{- $name := include "steadwatch.name" $shard }}
@@ -23,12 +24,15 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      serviceAccountName: steadwatch
+      serviceAccountName: {{ include "steadwatch.serviceAccountName" $ }}
+      {{- if hasKey $.Values "automountServiceAccountToken" }}
+      automountServiceAccountToken: {{ $.Values.automountServiceAccountToken }}
+      {{- end }}
       terminationGracePeriodSeconds: {{ add $.Values.shutdownTimeoutSeconds 15 }} # leaves time to release the Lease
+      {{- with $.Values.securityContext }}
       securityContext:
-        runAsNonRoot: true
-        seccompProfile:
-          type: RuntimeDefault
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       {{- with $.Values.imagePullSecrets }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
@@ -67,6 +71,12 @@ spec:
         {{- with $.Values.namespaces }}
         - --namespaces={{ join "," . }}
         {{- end }}
+        {{- if $tls.secretName }}
+        - --metrics-cert-path=/etc/steadwatch/metrics-tls
+        {{- end }}
+        {{- if $tls.clientSecretName }}
+        - --metrics-client-ca-file=/etc/steadwatch/metrics-client/ca.crt
+        {{- end }}
         {{- if $.Values.rbac.tlsSecrets }}
         - --tls-secrets
         {{- end }}
@@ -78,6 +88,9 @@ spec:
           valueFrom:
             resourceFieldRef:
               resource: limits.memory
+        {{- with $.Values.extraEnv }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
         ports:
         - name: metrics
           containerPort: 8080
@@ -97,9 +110,36 @@ spec:
         resources:
           {{- toYaml . | nindent 10 }}
         {{- end }}
+        {{- with $.Values.containerSecurityContext }}
         securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          capabilities:
-            drop: [ALL]
+          {{- toYaml . | nindent 10 }}
+        {{- end }}
+        {{- if or $tls.secretName $.Values.volumeMounts }}
+        volumeMounts:
+        {{- if $tls.secretName }}
+        - {name: metrics-tls, mountPath: /etc/steadwatch/metrics-tls, readOnly: true}
+        {{- end }}
+        {{- if $tls.clientSecretName }}
+        - {name: metrics-client, mountPath: /etc/steadwatch/metrics-client, readOnly: true}
+        {{- end }}
+        {{- with $.Values.volumeMounts }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- end }}
+      {{- if or $tls.secretName $.Values.volumes }}
+      volumes:
+      {{- with $tls.secretName }}
+      - name: metrics-tls
+        secret: {secretName: {{ . | quote }}}
+      {{- end }}
+      {{- with $tls.clientSecretName }}
+      - name: metrics-client
+        secret:
+          secretName: {{ . | quote }}
+          items: [{key: ca.crt, path: ca.crt}] # the controller does not get the key of Prometheus
+      {{- end }}
+      {{- with $.Values.volumes }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+      {{- end }}
 {{- end }}

@@ -16,7 +16,7 @@ spec:
   - subjects:
     - kind: ServiceAccount
       serviceAccount:
-        name: steadwatch
+        name: {{ include "steadwatch.serviceAccountName" . }}
         namespace: {{ .Release.Namespace | quote }}
     resourceRules:
     - apiGroups: [coordination.k8s.io]

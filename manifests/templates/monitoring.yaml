@@ -11,6 +11,19 @@ spec:
       app.kubernetes.io/part-of: steadwatch
   podMetricsEndpoints:
   - port: metrics
+    {{- $tls := .Values.metrics.tls }}
+    {{- if $tls.secretName }}
+    scheme: https
+    tlsConfig:
+      serverName: {{ $tls.serverName | quote }}
+      ca:
+        secret: {name: {{ $tls.secretName | quote }}, key: ca.crt}
+      {{- with $tls.clientSecretName }}
+      cert:
+        secret: {name: {{ . | quote }}, key: tls.crt}
+      keySecret: {name: {{ . | quote }}, key: tls.key}
+      {{- end }}
+    {{- end }}
 ---
 {{- $alerts := .Files.Get "monitoring/prometheusrule.yaml" | fromYaml }}
 apiVersion: monitoring.coreos.com/v1

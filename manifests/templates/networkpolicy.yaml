@@ -1,6 +1,4 @@
 {{- if .Values.networkPolicy.enabled }}
-# Admits only scrapes from namespaces labeled metrics=enabled. Kubelet probes and port forwarding are not subject to
-# NetworkPolicies. Egress is not restricted, because the API server's address differs between clusters.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -11,12 +9,13 @@ spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/part-of: steadwatch
-  policyTypes: [Ingress]
+  policyTypes: [Ingress{{ if .Values.networkPolicy.egress }}, Egress{{ end }}]
+  {{- with .Values.networkPolicy.ingress }}
   ingress:
-  - from:
-    - namespaceSelector:
-        matchLabels:
-          metrics: enabled
-    ports:
-    - port: metrics
+    {{- toYaml . | nindent 2 }}
+  {{- end }}
+  {{- with .Values.networkPolicy.egress }}
+  egress:
+    {{- toYaml . | nindent 2 }}
+  {{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- if include "steadwatch.createsRBAC" . }}
 # What the controller may do in the namespaces that it reconciles.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -93,3 +94,4 @@ roleRef:
   name: steadwatch-gateways
 subjects:
 {{ include "steadwatch.subject" . }}
+{{- end }}

@@ -1,3 +1,4 @@
+{{- if include "steadwatch.createsRBAC" . }}
 # The Leases for leader election and for the watch canary.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -63,4 +64,5 @@ roleRef:
   name: {{ $name }}
 subjects:
 {{ include "steadwatch.subject" $ }}
+{{- end }}
 {{- end }}

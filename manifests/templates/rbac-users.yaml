@@ -1,3 +1,4 @@
+{{- if include "steadwatch.createsRBAC" . }}
 # Kubernetes adds these to its own ClusterRoles view, edit and admin.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -29,4 +30,5 @@ rules:
 - apiGroups: [networking.tejo.dev]
   resources: [applicationroutes]
   verbs: [create, update, patch, delete, deletecollection]
+{{- end }}
 {{- end }}

@@ -17,6 +17,20 @@
   {{- end }}
 {{- end }}
 
+{{- if and .Values.metrics.tls.clientSecretName (not .Values.metrics.tls.secretName) }}
+  {{- fail "metrics.tls.clientSecretName needs TLS: also set metrics.tls.secretName" }}
+{{- end }}
+
+{{- if not (or .Values.serviceAccount.create .Values.serviceAccount.name) }}
+  {{- fail "serviceAccount.name is required if serviceAccount.create is false: set it to the name of your ServiceAccount" }}
+{{- end }}
+
+{{- range .Values.extraEnv }}
+  {{- if eq .name "MEMORY_LIMIT" }}
+    {{- fail "extraEnv: the chart sets MEMORY_LIMIT: set resources.limits.memory, or GOMEMLIMIT in extraEnv" }}
+  {{- end }}
+{{- end }}
+
 {{- /* The flags that would break the installation, each with the reason and the way out. */}}
 {{- $refused := dict
   "namespaces"                "needs matching RBAC rules: set the value namespaces instead"
@@ -27,7 +41,9 @@
   "leader-election-namespace" "cannot be set, because the Role for the Leases is in the release's namespace: use helm's --namespace instead"
   "health-probe-bind-address" "cannot be set, because the pod's probes use port 8081: remove it"
   "metrics-bind-address"      "cannot be set, because the PodMonitor and the NetworkPolicy use port 8080: remove it"
-  "kubeconfig"                "cannot be set, because the pod mounts no such file and uses its ServiceAccount: remove it"
+  "metrics-cert-path"         "needs a matching PodMonitor: set the value metrics.tls.secretName instead"
+  "metrics-client-ca-file"    "needs a matching PodMonitor: set the value metrics.tls.clientSecretName instead"
+  "kubeconfig"                "cannot be set, because the chart grants the permissions to the pod's ServiceAccount: remove it"
   "version"                   "would make the controller exit at once: remove it"
   "help"                      "would make the controller exit at once: remove it"
   "h"                         "would make the controller exit at once: remove it"

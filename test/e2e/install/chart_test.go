@@ -63,6 +63,7 @@ func TestChartMatchesKustomize(t *testing.T) {
 	}
 	const everyOption = `
 shards: [blue]
+metrics: {tls: {secretName: steadwatch-metrics-tls, clientSecretName: steadwatch-metrics-client}}
 monitoring: {enabled: true}
 networkPolicy: {enabled: true}
 flowSchema: {enabled: true}
@@ -74,6 +75,12 @@ components: [` + strings.Join(components, ", ") + `]`
 		"defaults":                 {"{}", "resources: [manifests]"},
 		"namespaces":               {"namespaces: [team-a, team-b]", "resources: [manifests/namespaced]"},
 		"a shard and every option": {everyOption, everyComponent},
+		"the guide to TLS": {
+			e2e.CodeBlock(t, tlsGuide, "With Helm", "yaml"),
+			strings.ReplaceAll(e2e.CodeBlock(t, tlsGuide, "With kustomize", "yaml"), "../", ""),
+		},
+		"TLS for every client": {"{metrics: {tls: {secretName: steadwatch-metrics-tls}}, monitoring: {enabled: true}}",
+			"resources: [manifests, manifests/monitoring]\ncomponents: [manifests/components/metrics-tls]"},
 		"a shard in namespaces": {"{shards: [blue], namespaces: [team-a, team-b]}", `
 resources: [manifests/namespaced, manifests/shard]
 patches:
@@ -159,6 +166,20 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		`podLabels.app\.kubernetes\.io/part-of=a`: "podLabels: app.kubernetes.io/part-of cannot be set.*: remove it",
 		"podAnnotations.port=80":                  "podAnnotations",
 
+		"securityContext.readOnlyRootFilesystem=true": "readOnlyRootFilesystem",
+		"containerSecurityContext.fsGroup=1":          "fsGroup",
+		"extraEnv[0].name=A,extraEnv[0].value=1":      "extraEnv/0/value",
+		"extraEnv[0].name=MEMORY_LIMIT":               "extraEnv: .*: set resources.limits.memory",
+		"volumeMounts[0].name=a":                      "mountPath",
+		"serviceAccount.create=false":                 "serviceAccount.name is required",
+		"serviceAccount.name=A":                       "serviceAccount/name",
+		"networkPolicy.ingress[0].form=a":             "form",
+		"metrics.tls.enabled=true":                    "enabled",
+		"metrics.tls.clientSecretName=a":              "also set metrics.tls.secretName",
+		"crds.install=false":                          "install",
+
+		"flags={--metrics-cert-path=/a}":              "set the value metrics.tls.secretName instead",
+		"flags={--metrics-client-ca-file=/a}":         "set the value metrics.tls.clientSecretName instead",
 		"flags={--namespaces=a}":                      "flags: --namespaces=a .*: set the value namespaces instead",
 		"flags={--shard=a}":                           "flags: --shard=a .*: set the value shards instead",
 		"flags={--tls-secrets}":                       "flags: --tls-secrets .*: set the value rbac.tlsSecrets instead",

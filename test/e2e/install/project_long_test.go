@@ -4,7 +4,6 @@ package install
 
 import (
 	"encoding/json"
-	"fmt"
 	"runtime"
 	"testing"
 
@@ -20,18 +19,6 @@ import (
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
-// monitoringCRD stands in for a CRD of prometheus-operator. Its arguments are the kind and plural.
-const monitoringCRD = `
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: %[2]s.monitoring.coreos.com}
-spec:
-  group: monitoring.coreos.com
-  names: {kind: %[1]s, plural: %[2]s}
-  scope: Namespaced
-  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
-`
-
 // TestNewProjectDeploys runs "make deploy" in a project from cmd/scaffold, and then runs its image.
 func TestNewProjectDeploys(t *testing.T) {
 	needContainers(t)
@@ -41,8 +28,7 @@ func TestNewProjectDeploys(t *testing.T) {
 	kubectl := func(args ...string) []byte {
 		return e2e.Output(t, f.AsAdmin(controlplane.Binary(t, "kubectl"), args...))
 	}
-	f.Must(f.ControlPlane.Apply(t.Context(), fmt.Appendf(nil, monitoringCRD, "PodMonitor", "podmonitors")))
-	f.Must(f.ControlPlane.Apply(t.Context(), fmt.Appendf(nil, monitoringCRD, "PrometheusRule", "prometheusrules")))
+	installMonitoringCRDs(f)
 	pushEmptyImage(f, registry+"/base")
 
 	// The tools are built with the flags of the tests, and the image with the flags of a release.
