@@ -95,6 +95,16 @@ func testInstallation(t *testing.T, dir string) {
 	}
 	run("kubectl wait -n shop-system poddisruptionbudget/shop --for=jsonpath={.status.disruptionsAllowed}=1 --timeout=3m")
 	checkRolesForUsers(t, dir, asAdmin)
+	selector := strings.Trim(run("kubectl get -n shop-system networkpolicy/shop -o jsonpath={.spec.podSelector.matchLabels}"), "{}")
+	if labels := run("kubectl get -n shop-system pods -o jsonpath={..labels}"); selector == "" || !strings.Contains(labels, selector) {
+		t.Errorf("the NetworkPolicy selects %q, want the pods with the labels %s", selector, labels)
+	}
+	const certFlag = "--metrics-cert-path=/etc/metrics-tls"
+	overlay := run("kubectl kustomize manifests/monitoring-tls")
+	if err := e2e.Contains(overlay, certFlag, "mountPath: /etc/metrics-tls", "scheme: https"); err != nil {
+		t.Errorf("the overlay for TLS: %v", err)
+	}
+	wantFailure(t, dir, asAdmin+"bin/controller "+certFlag, "want a directory with a matching tls.crt and tls.key")
 
 	args := run(`kubectl get -n shop-system deployment/shop -o 'jsonpath={.spec.template.spec.containers[0].args[*]}'`) +
 		" --logging-format=json --kubeconfig=bin/kubeconfig --leader-election-namespace=shop-system" +
