@@ -5,6 +5,8 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/authn"
@@ -45,13 +47,17 @@ func (b *builder) buildIndex() (index v1.ImageIndex, binaries [][]byte, err erro
 		if err != nil {
 			return nil, nil, err
 		}
+		licenses, err := collectLicenses("controller", platform)
+		if err != nil {
+			return nil, nil, err
+		}
 		config := &v1.ConfigFile{RootFS: v1.RootFS{Type: "layers"}, Config: v1.Config{
 			Entrypoint: []string{"/controller"},
 			User:       "65532:65532", // numeric, so that the kubelet can verify runAsNonRoot
 			Labels:     map[string]string{"org.opencontainers.image.version": b.version},
 		}}
 		config.OS, config.Architecture, _ = strings.Cut(platform, "/")
-		image, err := buildImage(binary, config)
+		image, err := buildImage(binary, licenses, config)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -62,15 +68,19 @@ func (b *builder) buildIndex() (index v1.ImageIndex, binaries [][]byte, err erro
 	return index, binaries, nil
 }
 
-// buildImage returns an image that contains only the binary. No base image with CA certificates is
+// buildImage returns an image that contains only the binary and the license files. No base image with CA certificates is
 // needed, because the controller connects only to the API server. That server's CA certificate is
 // mounted with the service account token.
-func buildImage(binary []byte, config *v1.ConfigFile) (v1.Image, error) {
+func buildImage(binary []byte, licenses map[string][]byte, config *v1.ConfigFile) (v1.Image, error) {
 	var content bytes.Buffer
 	archive := tar.NewWriter(&content)
-	// Writes to a buffer do not fail. The header has no owner and no time, for a reproducible digest.
+	// Writes to a buffer do not fail. The headers have no owner and no time, for a reproducible digest.
 	_ = archive.WriteHeader(&tar.Header{Name: "controller", Mode: 0o555, Size: int64(len(binary))})
 	_, _ = archive.Write(binary)
+	for _, name := range slices.Sorted(maps.Keys(licenses)) {
+		_ = archive.WriteHeader(&tar.Header{Name: name, Mode: 0o444, Size: int64(len(licenses[name]))})
+		_, _ = archive.Write(licenses[name])
+	}
 	_ = archive.Close()
 	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content.Bytes())), nil }
 	layer, err := tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)

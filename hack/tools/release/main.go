@@ -119,14 +119,19 @@ func (b *builder) compile(command, platform string) ([]byte, error) {
 	}
 	defer os.RemoveAll(dir)
 	file := filepath.Join(dir, command)
-	goos, goarch, _ := strings.Cut(platform, "/")
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false",
 		"-ldflags=-s -w -X main.version="+b.version, "-o", file, "./cmd/"+command)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+goos, "GOARCH="+goarch, "GOAMD64=v1", "GOARM64=v8.0")
+	build.Env = buildEnvironment(platform)
 	if _, err := output(build); err != nil {
 		return nil, err
 	}
 	return os.ReadFile(file)
+}
+
+// buildEnvironment returns the environment of a go command for a platform such as linux/arm64.
+func buildEnvironment(platform string) []string {
+	goos, goarch, _ := strings.Cut(platform, "/")
+	return append(os.Environ(), "CGO_ENABLED=0", "GOOS="+goos, "GOARCH="+goarch, "GOAMD64=v1", "GOARM64=v8.0")
 }
 
 // output runs a command and returns its standard output. Its standard error is passed through.
