@@ -88,6 +88,9 @@ func TestRunbookFindsWatchesThatNeverWorked(t *testing.T) {
 		got, _ := pasteFromRunbook(f, e2e.CodeBlock(t, watchesRunbook, "Read the leader's log", "sh")).CombinedOutput()
 		return e2e.Contains(string(got), "Watch of the canary Lease has missed a write")
 	})
+
+	got := e2e.Output(t, pasteFromRunbook(f, e2e.CodeBlock(t, watchesRunbook, "Delete the leader's pod", "sh")))
+	f.Check("the output of the first step", e2e.Contains(string(got), `pod "`+pod+`" deleted`))
 }
 
 // pasteFromRunbook returns a shell that runs commands against the fixture's namespace.
