@@ -48,6 +48,7 @@ volumeMounts: []
 
 serviceAccount:
   # If this is false, the ServiceAccount must already exist in the release's namespace, and you must set its name.
+  # The other values of serviceAccount then have no effect.
   create: true
   # The default is steadwatch.
   name: ""
@@ -55,7 +56,8 @@ serviceAccount:
   labels: {}
   # automountServiceAccountToken: false
 
-# If a policy forbids the automatic mount, mount a projected token at /var/run/secrets/kubernetes.io/serviceaccount instead.
+# If a policy forbids the automatic mount, project the token, ca.crt and the namespace into
+# /var/run/secrets/kubernetes.io/serviceaccount instead, as test/e2e/install/testdata/policy-values.yaml does.
 # automountServiceAccountToken: false
 
 # Labels for every object of the chart, including the CRDs and the pods. They are never added to a selector.
@@ -107,13 +109,13 @@ flowSchema:
   enabled: false
 
 crds:
-  # If this is false, install manifests/crd yourself.
+  # If this is false, install manifests/crd yourself. Helm never deletes the CRDs, because that would delete every application.
+  # Argo CD can: before you turn this off there, annotate both CRDs with argocd.argoproj.io/sync-options=Prune=false.
   enabled: true
-  # Keeps the CRDs on uninstall. Deleting the CRDs deletes every WebApp and ApplicationRoute, and the applications with them.
-  keep: true
 
 rbac:
-  # If this or global.rbac.create is false, the chart creates no roles and no bindings, and you must create them yourself.
+  # If this or global.rbac.create is false, the chart creates no roles and no bindings, also for the two values below.
+  # The chart reads no other global value.
   create: true
   # Reports missing TLS Secrets on ApplicationRoutes. The controller requests only metadata, but RBAC cannot
   # restrict it to that: it is then allowed to read every Secret in its namespaces.

@@ -6,9 +6,7 @@ crds/, which Helm never upgrades.
 {{- if .Values.crds.enabled }}
 {{- range $path, $_ := .Files.Glob "crd/*.tejo.dev_*.yaml" }}
 {{- $crd := $.Files.Get $path | fromYaml }}
-{{- if $.Values.crds.keep }}
-  {{- $_ := set $crd.metadata.annotations "helm.sh/resource-policy" "keep" }}
-{{- end }}
+{{- $_ := set $crd.metadata.annotations "helm.sh/resource-policy" "keep" }}
 {{- with $.Values.commonLabels }}
   {{- $_ := set $crd.metadata "labels" . }}
 {{- end }}

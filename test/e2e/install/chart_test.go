@@ -176,7 +176,7 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		"networkPolicy.ingress[0].form=a":             "form",
 		"metrics.tls.enabled=true":                    "enabled",
 		"metrics.tls.clientSecretName=a":              "also set metrics.tls.secretName",
-		"crds.install=false":                          "install",
+		"crds.keep=false":                             "keep",
 
 		"flags={--metrics-cert-path=/a}":              "set the value metrics.tls.secretName instead",
 		"flags={--metrics-client-ca-file=/a}":         "set the value metrics.tls.clientSecretName instead",

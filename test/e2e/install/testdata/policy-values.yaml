@@ -24,5 +24,5 @@ networkPolicy:
   enabled: true
   ingress: [{from: [{podSelector: {matchLabels: {app: prometheus}}}], ports: [{port: metrics}]}]
   egress: [{to: [{ipBlock: {cidr: 10.0.0.1/32}}], ports: [{port: 6443}]}]
-crds: {enabled: true, keep: true}
+crds: {enabled: true}
 rbac: {create: true}
