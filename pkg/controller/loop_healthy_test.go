@@ -62,8 +62,8 @@ func (s stepper) run(t *testing.T, o Options) (took time.Duration, wasSuspected 
 	return took, wasSuspected
 }
 
-// No rule can tell these controllers from a hot loop, so a false positive must do little harm. The
-// table in docs/reference/queue.md comes from the log of this test.
+// No rule can tell these controllers from a hot loop, so a false positive must do little harm.
+// The log of this test shows how long each of them takes, with and without detection.
 func TestCostOfAWrongVerdict(t *testing.T) {
 	for name, test := range map[string]struct {
 		stepper

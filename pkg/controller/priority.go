@@ -13,7 +13,7 @@ const (
 	// PriorityRetry is the priority of failing objects that have not changed for a minute. A capped
 	// backoff keeps such objects coming back, so they get only a small share. Queue.Run keeps one
 	// worker free of retries, in the queue and in each namespace, if there is more than one.
-	// docs/reference/queue.md describes the exception for namespaces that have only one worker.
+	// If a namespace has only one worker, its retry can get the last worker after a wait.
 	PriorityRetry Priority = iota - 1
 	// PriorityLow is the priority of healthy objects that have not changed recently. It applies to
 	// the initial list, resyncs and Result.RequeueAfter.

@@ -131,7 +131,21 @@
 //
 // # Limits
 //
-// docs/reference/queue.md lists the loops that these rules miss, and the healthy controllers that
-// they wrongly suspect. If you find another undetected loop, add it to that list instead of
-// extending the rules.
+// docs/reference/queue.md lists the healthy controllers that these rules wrongly suspect, and the
+// most common loops that they miss. If you find another undetected loop, add it to the following
+// list instead of extending the rules:
+//
+//   - Events that are not echoes keep resetting the count.
+//   - The reconcile sends the same patch each time, but the object still changes. For example, a
+//     webhook adds a timestamp.
+//   - The reconcile only deletes objects, or it writes more than 1,000 objects.
+//   - Two controllers keep overwriting each other's changes, and two event handlers enqueue the
+//     same key for each event.
+//   - The cache lacks the field that changes. The Detector can then also mistake an unrelated
+//     change for an echo.
+//
+// A loop is detected only part of the time if the delivery of an event or the wait for a worker
+// takes longer than the delay. The same is true for a slow conflict between two controllers, while
+// users also edit the object. A loop that writes many objects in rotation is detected, but is
+// slowed down less.
 package hotloop

@@ -14,6 +14,15 @@
 // A test is a watch with timeoutSeconds=3, so it proves that it works even if nothing changes. A
 // watch that works resets the failures to 0. After a watch has ended late, the next watches get
 // twice that delay as additional time for their first event.
+//
+// # Limits
+//
+//   - A delay of more than about 155 seconds cannot be told from silence. The informer then relists
+//     every 160 seconds.
+//   - After a late watch, a silent watch is found later, by up to twice the delay, until a watch
+//     ends on time. The cache is still reported as stale after 95 seconds.
+//   - On a link that is too narrow for the changes, that report can stop for up to a minute after a
+//     reconnect, because the probes on the new connection first have to measure the lag again.
 package watchpolicy
 
 import "time"
