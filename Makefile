@@ -22,7 +22,11 @@ demo: ## compare Steadwatch with client-go under four faults, on a local control
 
 .PHONY: lab
 lab: ## follow one change through the informer pipeline, on a local control plane; docs/tutorials/pipeline.md has exercises
-	@$(COMPILE) -C examples -ldflags=-w -o ../bin/ ./byhand-plain ./lab && bin/lab
+	@$(COMPILE) -C examples -ldflags=-w -o ../bin/ ./byhand-plain ./byhand-hardened ./lab && bin/lab $(ARGS)
+
+.PHONY: record
+record: ## record the scenes of docs/tutorials/pipeline.html again, on a local control plane
+	@$(COMPILE) -C examples -ldflags=-w -o ../bin/ ./lab/record && bin/record docs/tutorials/pipeline.html
 
 # "make test" tests the packages in these directories, and "make test-e2e" tests all other packages.
 QUICK_TESTS = ^(pkg/|cmd/|docs$$|test/e2e/smoke$$)

@@ -48,6 +48,7 @@ var (
 	leaseNamespace = flag.String("lease-namespace", "default", "the namespace of the Leases")
 	address        = flag.String("address", ":8080", "the address of /healthz and /metrics")
 	canaryInterval = flag.Duration("canary-interval", time.Minute, "the time between the canary's writes")
+	maxRetryDelay  = flag.Duration("max-retry-delay", 30*time.Second, "the cap of the backoff")
 )
 
 func main() {
@@ -82,8 +83,8 @@ func run(ctx context.Context) error {
 	}
 	deployments := cache.NewSharedIndexInformer(deploymentSource, &appsv1.Deployment{}, 0, cache.Indexers{})
 
-	// Part 2: client-go's workqueue retries a key after at most 30 seconds.
-	rateLimiter := controller.NewCappedRateLimiter[cache.ObjectName](100*time.Millisecond, 30*time.Second)
+	// Part 2: client-go's workqueue retries a key after at most 30 seconds, by default.
+	rateLimiter := controller.NewCappedRateLimiter[cache.ObjectName](100*time.Millisecond, *maxRetryDelay)
 	c := &fooController{
 		kube:        kube,
 		fooSource:   fooSource,

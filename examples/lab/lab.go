@@ -28,11 +28,17 @@ const (
 	firstPod = "web-0"
 )
 
-// lab runs the experiments on byhand-plain, the example controller in examples/byhand-plain. It
-// changes objects as a user would, and injects faults between byhand-plain and the API server.
+// The example controllers. Each has a directory of this name in examples.
+const (
+	plain    = "byhand-plain"
+	hardened = "byhand-hardened"
+)
+
+// lab runs the experiments on the example controllers. It changes objects as a user would, and
+// injects faults between the controller and the API server.
 type lab struct {
 	control   *controlplane.ControlPlane
-	program   string // the path of byhand-plain
+	bin       string // the directory with the compiled controllers
 	namespace string // created by run
 	out       io.Writer
 	// patience returns how long to wait for byhand-plain's next line before concluding that none
@@ -46,14 +52,18 @@ type lab struct {
 	controller *process
 }
 
-// run runs the parts in order, and stops at the first part that fails.
-func (l *lab) run(ctx context.Context) error {
+// run runs the parts in order, and stops at the first part that fails. If only is not 0, it runs
+// only the part with that number.
+func (l *lab) run(ctx context.Context, only int) error {
 	l.client = kubernetes.NewForConfigOrDie(l.control.Config())
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: l.namespace}}
 	if _, err := l.client.CoreV1().Namespaces().Create(ctx, namespace, metav1.CreateOptions{}); err != nil {
 		return err
 	}
 	for i, p := range l.parts() {
+		if only != 0 && only != i+1 {
+			continue
+		}
 		fmt.Fprintf(l.out, "\n=== Part %d: %s\n", i+1, p.title)
 		if err := l.runPart(ctx, p); err != nil {
 			return err
@@ -61,7 +71,7 @@ func (l *lab) run(ctx context.Context) error {
 		fmt.Fprintln(l.out, "PASSED")
 	}
 	fmt.Fprintln(l.out, "\nAll parts passed. docs/tutorials/pipeline.md explains this output, starting with part 1.")
-	fmt.Fprintln(l.out, "In the exercises on that page, you break examples/byhand-plain/main.go and run the lab again.")
+	fmt.Fprintln(l.out, "In the exercises on that page, you break the controller and run the lab again.")
 	return nil
 }
 
@@ -85,12 +95,14 @@ func (l *lab) runPart(ctx context.Context, p part) error {
 func (l *lab) say(text string) { fmt.Fprintf(l.out, "\nlab: %s\n", text) }
 
 // start starts byhand-plain behind the proxy.
-func (l *lab) start() error {
+func (l *lab) start() error { return l.startProgram(plain, "-namespace", l.namespace) }
+
+func (l *lab) startProgram(name string, flags ...string) error {
 	kubeconfig := filepath.Join(l.control.Dir(), l.namespace+".kubeconfig")
 	if err := l.control.WriteKubeconfig(kubeconfig, l.proxy.Config()); err != nil {
 		return err
 	}
-	return l.controller.start(l.program, "-kubeconfig", kubeconfig, "-namespace", l.namespace)
+	return l.controller.start(filepath.Join(l.bin, name), append(flags, "-kubeconfig", kubeconfig)...)
 }
 
 // startQuietly starts byhand-plain and waits until it is idle. It prints byhand-plain's output only
@@ -116,7 +128,7 @@ func (l *lab) startQuietly(ctx context.Context) error {
 	return err
 }
 
-// await shows byhand-plain's output up to the next line that contains text.
+// await shows the controller's output up to the next line that contains text.
 func (l *lab) await(ctx context.Context, text string) error {
 	return l.controller.await(ctx, l.out, l.patience, text)
 }
@@ -130,7 +142,7 @@ func (l *lab) awaitConverged(ctx context.Context, replicas int) error {
 	return l.await(ctx, nothingToWrite)
 }
 
-// followFor shows byhand-plain's output for a while.
+// followFor shows the controller's output for a while.
 func (l *lab) followFor(ctx context.Context, duration time.Duration) error {
 	for end := time.Now().Add(duration); time.Now().Before(end); {
 		if _, err := l.controller.copyLine(ctx, l.out, time.Until(end)); err != nil && !errors.Is(err, errSilent) {

@@ -14,19 +14,20 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
-const (
-	pageFile   = "../../docs/tutorials/pipeline.md"
-	sourceFile = "../byhand-plain/main.go"
-)
+// firstHardenedPart is the first part that runs byhand-hardened.
+const firstHardenedPart = 7
 
 // TestPage does what docs/tutorials/pipeline.md tells its reader to do, and expects what the page says will happen.
 func TestPage(t *testing.T) {
-	control := controlplane.ForTest(t, controlPlaneConfig())
-	page, source := read(t, pageFile), read(t, sourceFile)
+	shared := controlplane.ForTest(t, controlPlaneConfig())
+	page := read(t, "../../docs/tutorials/pipeline.md")
 
 	t.Run("unbroken", func(t *testing.T) {
 		t.Parallel()
-		got := runLab(t, control, "unbroken", source, "")
+		bin := t.TempDir()
+		build(t, bin, plain, nil)
+		build(t, bin, hardened, nil)
+		got := runLab(t, &lab{control: controlplane.ForTest(t, controlPlaneConfig()), bin: bin, namespace: "unbroken"}, 0, "")
 		if strings.Contains(got, "FAILED") {
 			t.Fatalf("got a failure, want none:\n%s", got)
 		}
@@ -39,10 +40,13 @@ func TestPage(t *testing.T) {
 		name := fmt.Sprint("exercise-", i+1)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if got := strings.Count(source, e.before); got != 1 {
-				t.Fatalf("got %d places in %s with these lines, want 1:\n%s", got, sourceFile, e.before)
+			l, program, only := &lab{control: shared, bin: t.TempDir(), namespace: name}, plain, 0
+			if i+1 >= firstHardenedPart {
+				// byhand-hardened watches all namespaces, so it needs a control plane of its own.
+				l.control, program, only = controlplane.ForTest(t, controlPlaneConfig()), hardened, i+1
 			}
-			got := runLab(t, control, name, strings.Replace(source, e.before, e.after, 1), e.output)
+			build(t, l.bin, program, e.edits)
+			got := runLab(t, l, only, e.output)
 			if !strings.Contains(e.output, "FAILED") || !hasLines(got, e.output) {
 				t.Errorf("got:\n%s\nwant a failure, with these lines in this order:\n%s", got, e.output)
 			}
@@ -50,9 +54,13 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// exercise is an exercise of docs/tutorials/pipeline.md. Replacing before with after in byhand-plain's source must
-// make the lab print the lines in output.
-type exercise struct{ before, after, output string }
+// exercise is an exercise of docs/tutorials/pipeline.md. Its edits must make the lab print the lines in output.
+type exercise struct {
+	edits  []edit
+	output string
+}
+
+type edit struct{ before, after string }
 
 func exercises(t *testing.T, page string) (all []exercise) {
 	for _, section := range strings.Split(page, "\n### Exercise ")[1:] {
@@ -60,11 +68,14 @@ func exercises(t *testing.T, page string) (all []exercise) {
 		if len(diffs) != 1 || len(outputs) != 1 {
 			t.Fatalf("got %d blocks of diff and %d of text, want one of each in exercise %s", len(diffs), len(outputs), section)
 		}
-		all = append(all, exercise{
-			before: regexp.MustCompile(`(?m)^\+.*\n|^[- ]`).ReplaceAllString(diffs[0], ""),
-			after:  regexp.MustCompile(`(?m)^-.*\n|^[+ ]`).ReplaceAllString(diffs[0], ""),
-			output: normalize(outputs[0]),
-		})
+		e := exercise{output: normalize(outputs[0])}
+		for hunk := range strings.SplitSeq(diffs[0], "@@\n") {
+			e.edits = append(e.edits, edit{
+				before: regexp.MustCompile(`(?m)^\+.*\n|^[- ]`).ReplaceAllString(hunk, ""),
+				after:  regexp.MustCompile(`(?m)^-.*\n|^[+ ]`).ReplaceAllString(hunk, ""),
+			})
+		}
+		all = append(all, e)
 	}
 	if got, want := len(all), len(new(lab).parts()); got != want {
 		t.Fatalf("got %d exercises, want one for each of the %d parts", got, want)
@@ -72,33 +83,40 @@ func exercises(t *testing.T, page string) (all []exercise) {
 	return all
 }
 
-// runLab runs the lab on a byhand-plain that is built from source, and returns the normalized output.
+// runLab runs all parts of the lab, or only the given part, and returns the normalized output.
 //
-// On a busy machine, a pause in byhand-plain's output does not mean that byhand-plain is done. The lab
-// therefore uses a short timeout only at the point where the predicted output says that byhand-plain
-// falls silent.
-func runLab(t *testing.T, control *controlplane.ControlPlane, namespace, source, predicted string) string {
+// On a busy machine, a pause does not mean that the controller is done. The lab therefore uses a
+// short timeout only once it has printed the predicted output up to the point where it gives up.
+func runLab(t *testing.T, l *lab, only int, predicted string) string {
 	var out strings.Builder
-	output := func() string { return normalize(strings.ReplaceAll(out.String(), namespace+"/", "lab/")) }
-	beforeSilence, _, fallsSilent := strings.Cut(predicted, "lab: byhand-plain has fallen silent")
-	l := &lab{control: control, program: build(t, source), namespace: namespace, out: &out}
-	l.patience = func() time.Duration {
-		if fallsSilent && hasLines(output(), beforeSilence) {
-			return time.Second
+	output := func() string { return normalize(strings.ReplaceAll(out.String(), l.namespace+"/", "lab/")) }
+	beforeTimeout, _, timesOut := strings.Cut(predicted, "lab: byhand-plain has fallen silent")
+	if only >= firstHardenedPart {
+		beforeTimeout, _, timesOut = strings.Cut(predicted, "FAILED")
+	}
+	l.out, l.patience = &out, func() time.Duration {
+		if timesOut && hasLines(output(), beforeTimeout) {
+			return 4 * time.Second
 		}
 		return time.Minute
 	}
-	if err := l.run(t.Context()); err != nil {
+	if err := l.run(t.Context(), only); err != nil {
 		fmt.Fprintln(&out, "FAILED:", err)
 	}
 	return output()
 }
 
-// build compiles byhand-plain as if its main.go had this content, and returns the path of the program.
-func build(t *testing.T, source string) string {
-	dir := t.TempDir()
-	edited, overlayFile, program := filepath.Join(dir, "main.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "byhand-plain")
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{"byhand-plain/main.go": edited}})
+// build compiles an example controller into dir, as if its main.go had the edits.
+func build(t *testing.T, dir, program string, edits []edit) {
+	source := read(t, "../"+program+"/main.go")
+	for _, e := range edits {
+		if got := strings.Count(source, e.before); got != 1 {
+			t.Fatalf("got %d places in %s with these lines, want 1:\n%s", got, program, e.before)
+		}
+		source = strings.Replace(source, e.before, e.after, 1)
+	}
+	edited, overlayFile := filepath.Join(dir, "main.go"), filepath.Join(dir, "overlay.json")
+	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{program + "/main.go": edited}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,11 +126,10 @@ func build(t *testing.T, source string) string {
 		}
 	}
 	cmd := exec.CommandContext(t.Context(), "../../hack/goenv.sh", "go", "build", "-C", "..",
-		"-overlay", overlayFile, "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./byhand-plain")
+		"-overlay", overlayFile, "-buildvcs=false", "-ldflags=-s -w", "-o", dir, "./"+program)
 	if output, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build byhand-plain: %v\n%s", err, output)
+		t.Fatalf("build %s: %v\n%s", program, err, output)
 	}
-	return program
 }
 
 // blocks returns the content of the fenced code blocks in one language.
@@ -129,15 +146,17 @@ func normalize(output string) string {
 }
 
 // hasLines reports whether output contains the lines of excerpt in the same order. Other lines can
-// appear between them. Lines of excerpt that are empty or only an ellipsis are ignored.
+// appear between them. An ellipsis stands for any text.
 func hasLines(output, excerpt string) bool {
 	for line := range strings.Lines(excerpt) {
 		if strings.Trim(line, " …\n") == "" {
 			continue
 		}
-		var found bool
-		if _, output, found = strings.Cut(output, line); !found {
-			return false
+		for part := range strings.SplitSeq(line, "…") {
+			var found bool
+			if _, output, found = strings.Cut(output, part); !found {
+				return false
+			}
 		}
 	}
 	return true

@@ -23,12 +23,19 @@ const (
 	nothingToWrite = "has nothing to write"
 )
 
+// The texts that the lab waits for in byhand-hardened's output.
+const (
+	acquiredLease   = "Successfully acquired lease"
+	decodeError     = "replicas" // the field that both client-go's error and ours name
+	reconcileFailed = "Reconcile failed"
+)
+
 // delay is how long the lab continues to hold back a list or a watch after byhand-plain has
 // received its other events. This gives a broken byhand-plain the time to make its mistake.
 const delay = time.Second
 
 // part is one experiment of the lab. When play is called, the ReplicaSet web has the one Pod that
-// it wants, and byhand-plain is not running yet.
+// it wants, and no controller is running yet.
 type part struct {
 	title string
 	play  func(context.Context) error
@@ -42,6 +49,9 @@ func (l *lab) parts() []part {
 		{"the watch misses a deletion", l.missedDeletion},
 		{"the watch lags", l.laggingWatch},
 		{"a write keeps failing", l.lastingFailure},
+		{"an undecodable object", l.undecodableObject},
+		{"the watches go silent", l.silentWatches},
+		{"a long outage", l.longOutage},
 	}
 }
 

@@ -15,9 +15,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
-var errSilent = errors.New("byhand-plain has fallen silent")
+var errSilent = errors.New("the controller has fallen silent")
 
-// process is one run of byhand-plain. The zero value is a process that has not started.
+// process is one run of a controller. The zero value is a process that has not started.
 type process struct {
 	cmd   *exec.Cmd
 	lines chan string // the lines of output; closed when the process exits
@@ -48,7 +48,7 @@ func (p *process) start(program string, args ...string) error {
 }
 
 // stop kills the process. It does not ask for a graceful exit, because a learner's edits can make
-// byhand-plain hang.
+// the controller hang.
 func (p *process) stop() {
 	if p.cmd == nil {
 		return
@@ -77,7 +77,7 @@ func (p *process) copyLine(ctx context.Context, out io.Writer, timeout time.Dura
 	select {
 	case line, ok := <-p.lines:
 		if !ok {
-			return "", errors.New("byhand-plain has exited")
+			return "", errors.New("the controller has exited")
 		}
 		if strings.HasPrefix(line, "1 ListerWatcher  receives") {
 			fmt.Fprintln(out) // each event starts a paragraph

@@ -122,6 +122,12 @@ func followLink(repository fs.FS, link string) error {
 	if err != nil {
 		return err
 	}
+	if path.Ext(file) == ".html" {
+		if !strings.Contains(string(content), `"ID":"`+anchor+`"`) {
+			return errors.New("which is none of its scenes")
+		}
+		return nil
+	}
 	if anchors := anchorsOf(content); !slices.Contains(anchors, anchor) {
 		return fmt.Errorf("which is none of its headings: %s", strings.Join(anchors, ", "))
 	}

@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
 	"github.com/steadwatch/steadwatch/test/e2e"
@@ -25,6 +27,8 @@ type browser struct {
 	*testing.T
 	tab       context.Context
 	requested sync.Map // the keys are the URLs that the page has requested
+	// complaints has the page's uncaught exceptions and console messages as its keys.
+	complaints sync.Map
 }
 
 func newBrowser(t *testing.T) *browser {
@@ -38,8 +42,11 @@ func newBrowser(t *testing.T) *browser {
 
 	b := &browser{T: t, tab: tab}
 	err := chromedp.Listen(tab, func(event any) {
-		if sent, ok := event.(*network.EventRequestWillBeSent); ok {
-			b.requested.Store(sent.Request.URL, true)
+		switch event := event.(type) {
+		case *network.EventRequestWillBeSent:
+			b.requested.Store(event.Request.URL, true)
+		case *runtime.EventExceptionThrown, *runtime.EventConsoleAPICalled, *log.EventEntryAdded:
+			b.complaints.Store(e2e.ToJSON(event), true)
 		}
 	})
 	if err != nil {
@@ -65,7 +72,7 @@ func (b *browser) eval(expression string) string {
 }
 
 // show sets the size of the window and the color scheme, "light" or "dark".
-func (b *browser) show(width, height int64, scheme string) {
+func (b *browser) show(width, height int64, scheme string, features ...*emulation.MediaFeature) {
 	b.Helper()
 	options := []chromedp.EmulateViewportOption{chromedp.EmulateScale(2)}
 	if width < 600 {
@@ -73,7 +80,7 @@ func (b *browser) show(width, height int64, scheme string) {
 	}
 	perform(b, chromedp.EmulateViewport(width, height, options...))
 	media := emulation.SetEmulatedMediaParams{
-		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
+		Features: append(features, &emulation.MediaFeature{Name: "prefers-color-scheme", Value: scheme}),
 	}
 	if _, err := chromedp.Call(b.tab, emulation.SetEmulatedMedia, media); err != nil {
 		b.Fatal(err)

@@ -1,0 +1,149 @@
+package explain
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/steadwatch/steadwatch/test/e2e"
+)
+
+// teachingPage is docs/tutorials/pipeline.html in a browser. examples/lab/record tests what its recordings show.
+type teachingPage struct {
+	*browser
+	url string
+}
+
+func (p teachingPage) want(expression, want string) {
+	p.Helper()
+	if got := p.eval(expression); !strings.Contains(got, want) {
+		p.Fatalf("at %s, got %q for %s, want %q", p.eval("location.hash"), got, expression, want)
+	}
+}
+
+func (p teachingPage) goTo(step string) {
+	p.Helper()
+	p.eval("location.hash = '" + step + "'")
+	p.until("the step "+step, "document.querySelector('select').value + '/' + document.querySelector('input').value == '"+step+"'")
+}
+
+func (p teachingPage) press(key string) { perform(p.browser, chromedp.KeyEvent(key)) }
+
+func TestTeachingPage(t *testing.T) {
+	t.Parallel()
+	p := teachingPage{newBrowser(t), "file://" + e2e.Root(t) + "/docs/tutorials/pipeline.html"}
+	perform(p.browser, chromedp.Navigate(p.url+"#processing/3"))
+	p.want("document.querySelector('#position').innerText", "3 of ")
+	p.want("document.querySelector('.running').innerText", "c.queue.Add(key)")
+	p.want("[...document.querySelectorAll('.workqueue .slot')].map(slot => slot.querySelectorAll('.chip').length)", "0,1,1,0")
+
+	p.show(1280, 800, "light")
+	p.walkThroughAllSteps()
+	p.checkPredictions()
+	p.checkButtons()
+	p.checkPlay()
+	p.show(360, 740, "dark", &emulation.MediaFeature{Name: "prefers-reduced-motion", Value: "reduce"})
+	p.walkThroughAllSteps()
+	p.goTo("change/2")
+	p.want("getComputedStyle(document.querySelector('.chip.new')).animationName", "none")
+
+	if *update {
+		for _, scheme := range []string{"light", "dark"} {
+			p.show(1280, 820, scheme, &emulation.MediaFeature{Name: "prefers-reduced-motion", Value: "reduce"})
+			p.goTo("processing/3")
+			p.eval("document.activeElement.blur(), scrollTo(0, 0)")
+			p.picture("../../../docs/images/pipeline-" + scheme + ".png")
+		}
+	}
+	for complaint := range p.complaints.Range {
+		t.Errorf("got %s in the console, want nothing", complaint)
+	}
+	for url := range p.requested.Range {
+		if url != p.url && !strings.HasPrefix(url.(string), "data:") {
+			t.Errorf("the page requests %s, want nothing", url)
+		}
+	}
+}
+
+// walkThroughAllSteps presses the right arrow key from the first step to the last step, and then the left arrow key.
+func (p teachingPage) walkThroughAllSteps() {
+	type step struct {
+		Sentence string
+		Objects  int
+	}
+	var recording struct {
+		Scenes []struct {
+			ID    string
+			Steps []json.RawMessage
+		}
+	}
+	if err := json.Unmarshal([]byte(p.eval("document.querySelector('#recording').textContent")), &recording); err != nil {
+		p.Fatal(err)
+	}
+	var steps []step
+	for _, scene := range recording.Scenes {
+		for _, data := range scene.Steps {
+			s := step{Objects: strings.Count(string(data), `"Name":`)}
+			if err := json.Unmarshal(data, &s); err != nil {
+				p.Fatal(err)
+			}
+			steps = append(steps, s)
+		}
+	}
+
+	p.goTo(recording.Scenes[0].ID + "/1")
+	const placesOfParts = "[...document.querySelectorAll('.part')].map(part => [part.offsetLeft, part.offsetTop].join())"
+	p.want("new Set("+placesOfParts+").size + ' places'", "7 places")
+	for _, key := range []string{kb.ArrowRight, kb.ArrowLeft} {
+		for _, s := range steps {
+			p.want(`[document.querySelector('#sentence').innerText, document.querySelectorAll('.chip b').length + ' objects',
+				'too wide: ' + (document.scrollingElement.scrollWidth > document.scrollingElement.clientWidth),
+				'undefined: ' + /undefined|NaN|\[object/.test(document.body.innerText)]`,
+				fmt.Sprintf("%s,%d objects,too wide: false,undefined: false", s.Sentence, s.Objects))
+			p.press(key)
+		}
+		slices.Reverse(steps)
+	}
+}
+
+func (p teachingPage) checkPredictions() {
+	for key, want := range map[string]string{"1": "Your prediction was right", "3": "“Three times”, but the answer is “Once”"} {
+		p.goTo("queued/3")
+		p.want("document.querySelector('#question').innerText", "Predict:")
+		p.press(key)
+		p.want("document.querySelector('#verdict').innerText", want)
+	}
+}
+
+func (p teachingPage) checkButtons() {
+	for _, step := range []struct{ action, want string }{
+		{"$('nav a[href=\"#resync\"]').click()", "#resync/1"},
+		{"$('#next').click()", "#resync/2"},
+		{"$('#back').click()", "#resync/1"},
+		{"$('select').value = 'relist', $('select').dispatchEvent(new Event('change'))", "#relist/1"},
+		{"$('input').value = 4, $('input').dispatchEvent(new Event('input'))", "#relist/4"},
+	} {
+		p.eval("($ => (" + step.action + "))(selector => document.querySelector(selector))")
+		p.until("the result of "+step.action, "location.hash == '"+step.want+"'")
+	}
+}
+
+func (p teachingPage) checkPlay() {
+	const button = "document.querySelector('#play').innerText"
+	p.goTo("queued/1")
+	p.eval("document.querySelector('#next').focus()")
+	p.press(" ")
+	p.until("playing to stop at the question", "document.querySelector('#position').innerText.startsWith('3 of') && "+button+" == 'Play'")
+
+	p.goTo("change/1")
+	p.want("(document.querySelector('#play').click(), "+button+")", "Pause")
+	p.want("(document.querySelector('#play').click(), "+button+")", "Play")
+	p.eval("window.pausedAt = location.hash, setTimeout(() => window.hashLater = location.hash, 8000)") // longer than any step
+	p.until("the page to stay at its step", "window.hashLater == window.pausedAt")
+}
