@@ -13,13 +13,16 @@ import (
 // compareOutages prints how the default rate limiters of Steadwatch and client-go recover from
 // outages of several lengths. The shortest outage shows that client-go's limiter does well while
 // its delay is still small. The retry counts show the cost of Steadwatch's lower maximum delay.
+//
+// It also prints client-go's limiter with the same cap, which an experienced user would choose.
 func compareOutages(out io.Writer) {
 	for _, minutes := range []int{1, 15, 60} {
 		outage := time.Duration(minutes) * time.Minute
 		ours := simulateOutage(controller.NewCappedRateLimiter[string](100*time.Millisecond, 30*time.Second), outage)
 		stock := simulateOutage(workqueue.DefaultTypedControllerRateLimiter[string](), outage)
-		fmt.Fprintf(out, "After %2d min of outage, Steadwatch recovers in %2.0f s (%3d retries)   client-go in %3.0f s (%d retries)\n",
-			minutes, ours.delay.Seconds(), ours.retries, stock.delay.Seconds(), stock.retries)
+		capped := simulateOutage(workqueue.NewTypedItemExponentialFailureRateLimiter[string](5*time.Millisecond, 30*time.Second), outage)
+		fmt.Fprintf(out, "After %2d min of outage, Steadwatch recovers in %v   client-go in %v   client-go, capped, in %v\n",
+			minutes, ours, stock, capped)
 	}
 }
 
@@ -27,6 +30,10 @@ func compareOutages(out io.Writer) {
 type recovery struct {
 	delay   time.Duration // from the end of the outage to the reconcile that succeeds
 	retries int           // including the reconcile that succeeds
+}
+
+func (r recovery) String() string {
+	return fmt.Sprintf("%.0f s (%d retries)", r.delay.Seconds(), r.retries)
 }
 
 // simulateOutage computes the recovery of a key that first fails when the outage starts. It adds up

@@ -23,19 +23,20 @@ func TestSimulateOutage(t *testing.T) {
 	}
 }
 
-// The README says that client-go's backoff can last another 1000 seconds, and Steadwatch's 30.
+// The README says that client-go's backoff can last another 1000 seconds, and Steadwatch's or a capped one 30.
 func TestLongestOutageShowsWhatTheREADMESays(t *testing.T) {
 	var out strings.Builder
 	compareOutages(&out)
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	last := lines[len(lines)-1]
 
-	const format = "After %d min of outage, Steadwatch recovers in %d s (%d retries) client-go in %d s"
-	var minutes, ours, retries, stock int
-	if _, err := fmt.Sscanf(last, format, &minutes, &ours, &retries, &stock); err != nil {
+	const format = "After %d min of outage, Steadwatch recovers in %d s (%d retries) client-go in %d s (%d retries) " +
+		"client-go, capped, in %d s"
+	var minutes, ours, retries, stock, capped int
+	if _, err := fmt.Sscanf(last, format, &minutes, &ours, &retries, &stock, &retries, &capped); err != nil {
 		t.Fatalf("got %q, want the format %q: %v", last, format, err)
 	}
-	if ours > 30 || stock < 300 || stock > 1000 {
-		t.Errorf("got %q, want at most 30 s for Steadwatch, and 300 to 1000 s for client-go", last)
+	if ours > 30 || capped > 30 || stock < 300 || stock > 1000 {
+		t.Errorf("got %q, want at most 30 s with a cap, and 300 to 1000 s for client-go's default", last)
 	}
 }
