@@ -9,6 +9,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coreinformers "k8s.io/client-go/informers/core/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
@@ -18,7 +22,9 @@ import (
 // compareQuietPods measures what the first sync costs the API server if the kind has not changed since the last compaction.
 // The watch cache has then dropped its snapshots, so every page of a list but the first comes from etcd.
 func compareQuietPods() {
-	c, r := startClusterWith(controlplane.Config{ExtraAPIServerArgs: []string{"--etcd-compaction-interval=10s"}}), results{}
+	// The API server estimates the seats of a list from the number of objects, which it counts only once a minute by default.
+	flags := []string{"--etcd-compaction-interval=10s", "--etcd-count-metric-poll-period=2s"}
+	c, r := startClusterWith(controlplane.Config{ExtraAPIServerArgs: flags}), results{}
 	defer c.Stop()
 	model := c.createModelPod(simplePod())
 	workqueue.ParallelizeUntil(ctx, 4, *objects, func(n int) { c.storePod(model, n) })
@@ -44,11 +50,11 @@ func compareQuietPods() {
 	}
 	title := fmt.Sprintf("First sync of %d Pods that have not changed since a compaction", *objects)
 	r.print(title, []string{pods}, elapsed, serverCPU, serverAllocs, serverBytes, etcdObjects, seats)
-	c.startTenAtOnce()
+	c.compareTenAtOnce()
 }
 
-// startTenAtOnce syncs ten of our informers at once, as a service account, which API Priority and Fairness does not exempt.
-func (c *cluster) startTenAtOnce() {
+// compareTenAtOnce syncs ten informers at once, as a service account, which API Priority and Fairness does not exempt.
+func (c *cluster) compareTenAtOnce() {
 	check(c.Apply(ctx, []byte(`
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: reader, namespace: default}}
 ---
@@ -58,32 +64,53 @@ metadata: {name: reader}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
 subjects: [{kind: ServiceAccount, name: reader, namespace: default}]`)))
 	config := must(c.ServiceAccountConfig(ctx, "default", "reader"))
+	r := results{}
+	for range *rounds {
+		// client-go goes first, because a contender that waits for seats raises the limit for the next contender.
+		for _, name := range []string{"client-go", ours} {
+			r.add(pods, name, c.syncTenAtOnce(name, config))
+		}
+	}
+	r.print("Ten first syncs of these Pods at once", []string{pods}, elapsed, seatLimit, queued, queueTime, rejected, etcdObjects)
+}
+
+func (c *cluster) syncTenAtOnce(name string, config *rest.Config) sample {
+	const priorityLevel = `.*priority_level="workload-low"`
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 
-	before := c.scrapeServer()
-	var informers []*informer.Informer
+	before, start := c.scrapeServer(), time.Now()
+	var informers []cache.DoneChecker
 	for range 10 {
-		i := must(informer.New[*corev1.Pod](config, corev1.SchemeGroupVersion.WithResource("pods"), informer.Options{Fields: podFields}))
+		var i cache.SharedIndexInformer = must(informer.New[*corev1.Pod](config, podResource, informer.Options{}))
+		if name != ours {
+			i = coreinformers.NewPodInformer(kubernetes.NewForConfigOrDie(config), "", 0, nil)
+		}
+		check(i.SetTransform(func(o any) (any, error) { // ten caches of whole Pods need too much memory
+			keepPodFields(o.(*corev1.Pod))
+			return o, nil
+		}))
 		go i.RunWithContext(running)
-		informers = append(informers, i)
+		informers = append(informers, i.HasSyncedChecker())
 	}
-	informer.WaitForCacheSync(running, informers...)
-	after := c.scrapeServer()
+	cache.WaitFor(running, "", informers...)
+	took, after := time.Since(start), c.scrapeServer()
 
-	count := func(name string) float64 {
-		return increase(before, after, "apiserver_flowcontrol_"+name+`.*priority_level="workload-low"`)
+	count := func(metric string) float64 {
+		return increase(before, after, "apiserver_flowcontrol_"+metric+priorityLevel)
 	}
-	measured := sample{
-		requests: count("dispatched_requests_total"), etcdObjects: podsFromEtcd(before, after),
-		queued: count("request_dispatch_no_accommodation_total") + count("rejected_requests_total"),
+	if dispatched := count("dispatched_requests_total"); dispatched < 10 {
+		log.Panicf("got %v requests in the priority level of service accounts, want at least 10", dispatched)
 	}
-	if measured[requests] < 10 {
-		log.Panicf("got %v requests in the priority level of service accounts, want at least 10", measured[requests])
+	return sample{
+		elapsed: took.Seconds(),
+		// An idle priority level lends most of its seats to others, and gets them back only when it has needed them.
+		seatLimit:   sum(before, "apiserver_flowcontrol_current_limit_seats"+priorityLevel),
+		queued:      count("request_dispatch_no_accommodation_total"),
+		queueTime:   count("request_wait_duration_seconds_sum"),
+		rejected:    count("rejected_requests_total"),
+		etcdObjects: podsFromEtcd(before, after),
 	}
-	r := results{}
-	r.add(pods, ours, measured)
-	r.print("Ten first syncs of these Pods at once", []string{pods}, requests, queued, etcdObjects)
 }
 
 // waitUntilPagesComeFromEtcd also proves that podsFromEtcd can see such pages.
