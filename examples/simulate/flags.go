@@ -33,7 +33,7 @@ All keys are enqueued at the start, in random order. Each --keys flag adds a gro
 
 While the workload runs, simulated users edit other objects in the namespaces of the first group (see --edit-interval).
 client-go's queue gets the same number of workers and the same timeout, and runs twice: with its default rate limiter,
-and with the capped rate limiter that the --retry flags describe. --queue-fifo gives Steadwatch's queue client-go's order.
+and with its own capped one, as the --retry flags set it. --queue-fifo gives Steadwatch's queue client-go's order.
 A million reconciles take up to half a minute to simulate.
 `
 

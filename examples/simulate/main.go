@@ -69,7 +69,7 @@ type comparison struct{ clientGo, cappedClientGo, steadwatch *result }
 // compare runs the workload on each queue.
 func compare(t *testing.T, c *config) (results comparison) {
 	synctest.Test(t, func(*testing.T) { results.clientGo = simulate(c, runDefaultClientGo) })
-	synctest.Test(t, func(*testing.T) { results.cappedClientGo = simulate(c, runClientGo) })
+	synctest.Test(t, func(*testing.T) { results.cappedClientGo = simulate(c, c.runCappedClientGo) })
 	synctest.Test(t, func(*testing.T) { results.steadwatch = simulate(c, runSteadwatch) })
 	return results
 }

@@ -31,6 +31,13 @@ func runDefaultClientGo(ctx context.Context, o controller.Options, feed func(add
 	runClientGo(ctx, o, feed, reconcile)
 }
 
+// runCappedClientGo is like runClientGo, but uses client-go's own exponential rate limiter with the
+// delays of the --retry flags. Unlike ours, that rate limiter has no jitter.
+func (c *config) runCappedClientGo(ctx context.Context, _ controller.Options, feed func(addFunc), reconcile controller.ReconcileFunc) {
+	capped := workqueue.NewTypedItemExponentialFailureRateLimiter[cache.ObjectName](c.settings.RetryBaseDelay, c.settings.RetryMaxDelay)
+	runClientGo(ctx, c.settings.QueueOptions(controller.Options{RateLimiter: capped}), feed, reconcile)
+}
+
 // runClientGo is the queueRunner for client-go's work queue with o.RateLimiter. It uses the worker
 // loop of k8s.io/sample-controller, extended with a timeout and RequeueAfter.
 func runClientGo(ctx context.Context, o controller.Options, feed func(addFunc), reconcile controller.ReconcileFunc) {
