@@ -3,7 +3,6 @@
 package informer
 
 import (
-	"math"
 	"testing"
 	"time"
 )
@@ -14,17 +13,15 @@ func TestSingleFaultsAllSeeds(t *testing.T) { testScenarios(t, singleFaults, 30)
 
 func TestRandomFaultsAllSeeds(t *testing.T) { testScenarios(t, randomSchedules, 50) }
 
-// A seed fixes the faults, the changes and the jitter. It cannot fix the order of goroutines that wake at the same instant.
+// A seed fixes the faults, the changes and the jitter. It cannot fix the order of goroutines that wake at the same instant, for
+// example because their connection was closed. They then swap their random numbers. This scenario has no such instant.
 func TestSeedRepeats(t *testing.T) {
-	allFaults := randomSchedules[len(randomSchedules)-1]
-	for _, w := range workloads {
-		s := simulation{ours, w, 0, allFaults.duration, allFaults.inject}
-		first := s.run(t)
-		for range 19 {
-			got := s.run(t)
-			if (got.staleness-first.staleness).Abs() > 5*time.Second || math.Abs(got.requests/first.requests-1) > 0.05 {
-				t.Errorf("%s: got %+v, want about %+v", w.name, got, first)
-			}
+	overload := lasting(10*time.Minute, lastingFault{isOverloaded: true}) // each retry has jitter
+	s := simulation{ours, workload{changeInterval: 3 * time.Minute, namespaces: 1}, 0, 15 * time.Minute, overload}
+	first := s.run(t)
+	for range 19 {
+		if got := s.run(t); got != first {
+			t.Fatalf("got %+v, want %+v", got, first)
 		}
 	}
 }
