@@ -1,0 +1,92 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/internal/fairqueue"
+)
+
+// item holds the scheduler's state for one key.
+type item struct {
+	position fairqueue.Item
+
+	// These fields are described at Entry. last is nil before the key's first outcome.
+	state       KeyState
+	since, due  time.Time
+	priority    Priority
+	last        *Outcome
+	isAbandoned bool
+
+	// triggers says why the key needs its next reconcile.
+	triggers triggerList
+	// isDirty is true from the moment at which the key is added until its reconcile starts. Adding
+	// the key again during that time could cause a second reconcile for the same triggers.
+	isDirty bool
+	// nextPriority is the highest priority that was requested since the key was last enqueued.
+	nextPriority Priority
+	// isRateLimited is true from a call of AddRateLimited until the next reconcile starts. That is
+	// how a worker loop that reports no outcomes shows that the key is failing.
+	isRateLimited bool
+	// changedAt is when the key was last added with Normal or High priority.
+	changedAt  time.Time
+	enqueuedAt time.Time
+	// batchDue is when the wait of the pending batched events ends. It is zero if there are none.
+	batchDue time.Time
+	// scheduled is the trigger of the retry or requeue that was scheduled last.
+	scheduled *Trigger
+	// elapsed is the trigger of a retry or requeue whose delay has ended. It is reset to nil when
+	// the next reconcile starts.
+	elapsed *Trigger
+}
+
+func (i *item) isPending() bool { return i.isDirty || !i.triggers.isEmpty() }
+func (i *item) isFailing() bool { return i.last != nil && i.last.ConsecutiveFailures > 0 }
+
+func (i *item) holdsWorker() bool { return i.state == StateProcessing && !i.isAbandoned }
+
+// checkDue notes that the key's delay has elapsed, if it has. An event that enqueues the key
+// earlier does not end the delay, because client-go's timer still adds the key.
+func (i *item) checkDue(now time.Time) {
+	if !i.due.IsZero() && !i.due.After(now) {
+		i.due, i.elapsed = time.Time{}, i.scheduled
+	}
+}
+
+// priorityToEnqueue returns the priority that the key gets if it is enqueued now.
+func (i *item) priorityToEnqueue(now time.Time) Priority {
+	switch {
+	case i.nextPriority > PriorityLow:
+		return i.nextPriority
+	case now.Sub(i.changedAt) < recentChangeWindow:
+		return PriorityNormal
+	case i.isFailing() || i.isRateLimited:
+		return PriorityRetry // also for a resync, which would otherwise undo this priority
+	case !i.isDirty:
+		return PriorityLow // the delay of a requeue has ended
+	}
+	return i.nextPriority
+}
+
+// maxTriggers is the maximum length of Outcome.Triggers.
+const maxTriggers = 10
+
+// triggerList collects the triggers of one reconcile. It stores the first maxTriggers triggers, and
+// only counts any further triggers.
+type triggerList struct {
+	kept    []*Trigger
+	omitted int
+}
+
+func (l *triggerList) isEmpty() bool { return len(l.kept) == 0 }
+
+func (l *triggerList) add(e *event) {
+	switch {
+	case slices.Contains(l.kept, e.trigger):
+		// The initial list or a resync enqueues a key once for each object that maps to the key.
+	case len(l.kept) < maxTriggers:
+		l.kept = append(l.kept, e.describe())
+	default:
+		l.omitted++
+	}
+}
