@@ -82,8 +82,10 @@ func (c *cluster) syncTenAtOnce(name string, config *rest.Config) sample {
 	before, start := c.scrapeServer(), time.Now()
 	var informers []cache.DoneChecker
 	for range 10 {
-		var i cache.SharedIndexInformer = must(informer.New[*corev1.Pod](config, podResource, informer.Options{}))
-		if name != ours {
+		var i cache.SharedIndexInformer
+		if name == ours {
+			i = must(informer.New[*corev1.Pod](config, podResource, informer.Options{}))
+		} else {
 			i = coreinformers.NewPodInformer(kubernetes.NewForConfigOrDie(config), "", 0, nil)
 		}
 		check(i.SetTransform(func(o any) (any, error) { // ten caches of whole Pods need too much memory
