@@ -47,7 +47,7 @@ func (b *builder) buildIndex() (index v1.ImageIndex, binaries [][]byte, err erro
 		if err != nil {
 			return nil, nil, err
 		}
-		licenses, err := collectLicenses("controller", platform)
+		licenses, err := collectLicenses(platform)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -13,11 +13,11 @@ import (
 // licenseFile matches the names of the files that must accompany a binary, such as LICENSE.txt.
 var licenseFile = regexp.MustCompile(`^(LICEN[CS]E|COPYING|NOTICE|PATENTS)`)
 
-// collectLicenses returns the license files of all code that is compiled into a directory of cmd/.
+// collectLicenses returns the license files of all code that is compiled into cmd/controller.
 // The keys are paths such as licenses/k8s.io/client-go/LICENSE. It returns an error if a package
 // has no license file.
-func collectLicenses(command, platform string) (map[string][]byte, error) {
-	list := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{$.ImportPath}}\t{{.Path}}\t{{.Dir}}\n{{end}}", "./cmd/"+command)
+func collectLicenses(platform string) (map[string][]byte, error) {
+	list := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{$.ImportPath}}\t{{.Path}}\t{{.Dir}}\n{{end}}", "./cmd/controller")
 	list.Env = buildEnvironment(platform)
 	packages, err := output(list)
 	if err != nil {
@@ -30,7 +30,8 @@ func collectLicenses(command, platform string) (map[string][]byte, error) {
 			return nil, err
 		}
 	}
-	// The standard library has the same license as this module. Some installations of Go lack the file.
+	// Some installations of Go lack the license files of the standard library. Take them from
+	// golang.org/x/net, which has the same ones.
 	for _, name := range []string{"LICENSE", "PATENTS"} {
 		files["licenses/go/"+name] = files["licenses/golang.org/x/net/"+name]
 	}

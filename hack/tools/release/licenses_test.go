@@ -12,7 +12,7 @@ import (
 
 func TestImageHasTheLicensesOfItsCode(t *testing.T) {
 	t.Chdir("../../..")
-	licenses, err := collectLicenses("controller", "linux/amd64")
+	licenses, err := collectLicenses("linux/amd64")
 	if err != nil {
 		t.Fatal(err)
 	}
