@@ -113,7 +113,7 @@ func (l *lab) silentWatches(ctx context.Context) error {
 
 	l.say("Silencing all watches. They stay open, and there is no error.")
 	l.proxy.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true})
-	// Wait for a little longer than the canary's limit.
+	// Wait until the canary reports the silent watch as unhealthy.
 	if err := l.followFor(ctx, 3*time.Second); err != nil {
 		return err
 	}

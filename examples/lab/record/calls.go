@@ -142,18 +142,21 @@ func (f recordedFIFO) Update(obj any) error { return f.appendEvent("Update", f.Q
 func (f recordedFIFO) Delete(obj any) error { return f.appendEvent("Delete", f.Queue.Delete, obj) }
 
 func (f recordedFIFO) appendEvent(name string, method func(any) error, obj any) error {
-	defer f.g.breakpoint("event", "fifo")(fmt.Sprintf("calls fifo.%s(%s)", name, obj.(*api.Foo).Name))
+	finish := f.g.breakpoint("event", "fifo")
+	defer finish(fmt.Sprintf("calls fifo.%s(%s)", name, obj.(*api.Foo).Name))
 	f.g.p.update(func(state *state) { state.Events = state.Events[1:] })
 	return method(obj)
 }
 
 func (f recordedFIFO) Replace(list []any, resourceVersion string) error {
-	defer f.g.breakpoint("Replace", "fifo")("calls fifo.Replace(the list at rv " + resourceVersion + ")")
+	finish := f.g.breakpoint("Replace", "fifo")
+	defer finish("calls fifo.Replace(the list at rv " + resourceVersion + ")")
 	return f.Queue.Replace(list, resourceVersion)
 }
 
 func (f recordedFIFO) Resync() error {
-	defer f.g.p.resyncTimer.breakpoint("Resync", "fifo")("calls fifo.Resync()")
+	finish := f.g.p.resyncTimer.breakpoint("Resync", "fifo")
+	defer finish("calls fifo.Resync()")
 	return f.Queue.Resync()
 }
 
@@ -191,12 +194,14 @@ type recordedStore struct {
 }
 
 func (s recordedStore) Update(obj any) error {
-	defer s.g.breakpoint("store", "store")("stores " + describe("", obj).Name)
+	finish := s.g.breakpoint("store", "store")
+	defer finish("stores " + describe("", obj).Name)
 	return s.Indexer.Update(obj)
 }
 
 func (s recordedStore) Delete(obj any) error {
-	defer s.g.breakpoint("store", "store")("removes " + describe("", obj).Name)
+	finish := s.g.breakpoint("store", "store")
+	defer finish("removes " + describe("", obj).Name)
 	return s.Indexer.Delete(obj)
 }
 
@@ -220,7 +225,8 @@ type recordedQueue struct {
 }
 
 func (q recordedQueue) Add(key string) {
-	defer q.g.breakpoint("Add", "handler")("enqueues " + key)
+	finish := q.g.breakpoint("Add", "handler")
+	defer finish("enqueues " + key)
 	q.g.p.update(func(state *state) { state.Handled, state.Popped = slices.Concat(state.Handled, state.Popped), nil })
 	q.TypedRateLimitingInterface.Add(key)
 }
@@ -234,17 +240,20 @@ func (q recordedQueue) Get() (string, bool) {
 }
 
 func (q recordedQueue) AddRateLimited(key string) {
-	defer q.g.breakpoint("AddRateLimited", "workqueue")("requeues " + key + " with backoff")
+	finish := q.g.breakpoint("AddRateLimited", "workqueue")
+	defer finish("requeues " + key + " with backoff")
 	q.TypedRateLimitingInterface.AddRateLimited(key)
 }
 
 func (q recordedQueue) Forget(key string) {
-	defer q.g.breakpoint("Forget", "workqueue")("resets the backoff of " + key)
+	finish := q.g.breakpoint("Forget", "workqueue")
+	defer finish("resets the backoff of " + key)
 	q.TypedRateLimitingInterface.Forget(key)
 }
 
 func (q recordedQueue) Done(key string) {
-	defer q.g.breakpoint("Done", "workqueue")("is done with " + key)
+	finish := q.g.breakpoint("Done", "workqueue")
+	defer finish("is done with " + key)
 	q.g.p.update(func(*state) { *q.g.worker = workerState{} })
 	q.TypedRateLimitingInterface.Done(key)
 }

@@ -50,9 +50,10 @@ type pipeline struct {
 	// isWatchBroken tells the actions not to wait for the event of a write.
 	isWatchBroken bool
 
-	// start creates the following fields.
+	store cache.Indexer
+
+	// The start method sets the following fields.
 	reflector, resyncTimer, informer, worker1, worker2 *goroutine
-	store                                              cache.Indexer
 	fifoLength                                         fifoLength
 	queue                                              *observedWorkqueue
 

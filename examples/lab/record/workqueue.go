@@ -12,7 +12,8 @@ import (
 	clocktesting "k8s.io/utils/clock/testing"
 )
 
-// workqueueState has the names of the fields of client-go's workqueue.
+// workqueueState is a snapshot of a workqueue. Queue, Dirty and Processing are named after the
+// fields of client-go's workqueue.
 type workqueueState struct {
 	Queue, Dirty, Processing []string          `json:",omitempty"`
 	Delayed                  map[string]string `json:",omitempty"` // how much longer each key waits
@@ -30,7 +31,7 @@ type observedWorkqueue struct {
 	queue             []string // what client-go has pushed and not popped yet
 	dirty, processing sets.Set[string]
 	readyAt           map[string]time.Time // of the delayed keys
-	seen              sets.Set[string]
+	seen              sets.Set[string]     // every key that was ever added
 }
 
 func newObservedWorkqueue(rateLimiter workqueue.TypedRateLimiter[string]) *observedWorkqueue {
