@@ -28,7 +28,8 @@ const reloadInterval = time.Second
 // A renewed certificate or client CA needs no restart. It applies to every handshake that starts at
 // least one second after the files have changed. Open connections are not affected. While the files
 // are invalid, for example because only one file of the pair is written yet, handshakes use the
-// last valid files. The error is then logged to the logger of the handshake, once a minute.
+// last valid files. The error is then logged once a minute, with the logger from the context of
+// the connection.
 //
 // The server accepts TLS 1.2 and later, and does not offer HTTP/2.
 func (o *Options) MetricsTLSConfig() (*tls.Config, error) {
@@ -79,7 +80,7 @@ func (f *certificateFiles) configForClient(hello *tls.ClientHelloInfo) (*tls.Con
 	return config, nil
 }
 
-// reload is like load, but logs the error.
+// reload reads the files again. It logs when they are invalid, and when they become valid again.
 func (f *certificateFiles) reload(ctx context.Context) {
 	if err := f.load(); err != nil {
 		if f.errorLog.Failure(err) {
@@ -90,8 +91,8 @@ func (f *certificateFiles) reload(ctx context.Context) {
 	}
 }
 
-// load reads the files. It reads the client CA even if the certificate is invalid, so that a CA can
-// always be removed.
+// load reads the files. It reads the client CA even if the certificate is invalid. Otherwise, the
+// server would keep trusting a CA that was removed from the file.
 func (f *certificateFiles) load() error {
 	f.loadedAt = time.Now()
 	return cmp.Or(f.loadCertificate(), f.loadClientCAs())

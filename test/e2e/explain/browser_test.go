@@ -27,8 +27,7 @@ type browser struct {
 	*testing.T
 	tab       context.Context
 	requested sync.Map // the keys are the URLs that the page has requested
-	// complaints has the page's uncaught exceptions and console messages as its keys.
-	complaints sync.Map
+	console   sync.Map // the keys are the page's console messages and uncaught exceptions
 }
 
 func newBrowser(t *testing.T) *browser {
@@ -46,7 +45,7 @@ func newBrowser(t *testing.T) *browser {
 		case *network.EventRequestWillBeSent:
 			b.requested.Store(event.Request.URL, true)
 		case *runtime.EventExceptionThrown, *runtime.EventConsoleAPICalled, *log.EventEntryAdded:
-			b.complaints.Store(e2e.ToJSON(event), true)
+			b.console.Store(e2e.ToJSON(event), true)
 		}
 	})
 	if err != nil {

@@ -61,8 +61,8 @@ func TestTeachingPage(t *testing.T) {
 			p.picture("../../../docs/images/pipeline-" + scheme + ".png")
 		}
 	}
-	for complaint := range p.complaints.Range {
-		t.Errorf("got %s in the console, want nothing", complaint)
+	for message := range p.console.Range {
+		t.Errorf("got %s in the console, want nothing", message)
 	}
 	for url := range p.requested.Range {
 		if url != p.url && !strings.HasPrefix(url.(string), "data:") {

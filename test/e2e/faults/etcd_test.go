@@ -46,7 +46,7 @@ func TestAPIServerLosesEtcd(t *testing.T) {
 	original := startInformers(f, clientGo, balancer.Config(), resources[:1], f.Namespace)[0]
 	moving := startInformers(f, steadwatch, balancer.Config(), resources, f.Namespace)
 	stuck := startInformers(f, steadwatch, deadEnd.Config(), resources, f.Namespace)
-	// The fault is found latest if bookmarks advance, because the informers then send no probes.
+	// The informers send no probes while bookmarks advance, so detection takes longest in that state.
 	var lastProbe atomic.Pointer[time.Time]
 	lastProbe.Store(new(time.Now()))
 	deadEnd.Add(faultproxy.Rule{Match: func(r *http.Request) bool {

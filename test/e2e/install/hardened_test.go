@@ -25,7 +25,8 @@ import (
 
 const tlsGuide = "docs/guides/encrypt-metrics.md"
 
-// installMonitoringCRDs installs CRDs without a schema, which stand in for those of prometheus-operator.
+// installMonitoringCRDs installs the PodMonitor and PrometheusRule CRDs. Unlike prometheus-operator's CRDs,
+// they have no schema.
 func installMonitoringCRDs(f *e2e.Fixture) {
 	f.Helper()
 	for _, kind := range []string{"PodMonitor", "PrometheusRule"} {
@@ -88,7 +89,7 @@ func TestChartAdaptedToAPolicy(t *testing.T) {
 
 func TestChartSwitches(t *testing.T) {
 	t.Parallel()
-	for value, absent := range map[string]string{
+	for value, removed := range map[string]string{
 		"global.rbac.create=false":               "rbac.authorization.k8s.io",
 		"crds.enabled=false":                     "CustomResourceDefinition",
 		"securityContext.seccompProfile=null":    "seccompProfile",
@@ -100,8 +101,8 @@ func TestChartSwitches(t *testing.T) {
 			args = append([]string{"template", chart, chartImage, "--set=networkPolicy.enabled=true,flowSchema.enabled=true"}, args...)
 			return string(e2e.Output(t, exec.Command(controlplane.Binary(t, "helm"), args...)))
 		}
-		if with, without := strings.Count(render("--set="+value), absent), strings.Count(render(), absent); with >= without {
-			t.Errorf("%s: got %q %d times, want fewer than the %d times by default", value, absent, with, without)
+		if with, without := strings.Count(render("--set="+value), removed), strings.Count(render(), removed); with >= without {
+			t.Errorf("%s: got %q %d times, want fewer than the %d times by default", value, removed, with, without)
 		}
 	}
 }
@@ -128,7 +129,7 @@ func writeAtomically(f *e2e.Fixture, file string, content []byte) {
 	f.Must(os.Rename(file+".new", file))
 }
 
-// mountSecrets stands in for the kubelet. It writes the Secret volumes of pod below root, and returns the pod's
+// mountSecrets writes the Secret volumes of pod below root, as the kubelet would. It returns the pod's
 // arguments with their paths moved there.
 func mountSecrets(f *e2e.Fixture, pod corev1.PodSpec, secrets map[string]map[string][]byte, root string) (args []string) {
 	f.Helper()
@@ -146,8 +147,8 @@ func mountSecrets(f *e2e.Fixture, pod corev1.PodSpec, secrets map[string]map[str
 	return args
 }
 
-// scrapeConfig stands in for prometheus-operator. It translates the installed PodMonitor for a Prometheus that finds each
-// key of a Secret in the file dir/SECRET/KEY.
+// scrapeConfig translates the installed PodMonitor into Prometheus's configuration, as prometheus-operator would.
+// The configuration expects each key of a Secret in the file dir/SECRET/KEY.
 func scrapeConfig(f *e2e.Fixture, target, dir string) string {
 	f.Helper()
 	type secretKey struct{ Name, Key string }
@@ -219,11 +220,11 @@ func TestPrometheusScrapesWithAClientCertificateAcrossARenewal(t *testing.T) {
 	got, err := e2e.QueryPrometheus(prometheus, "min(min_over_time(up[1h]))")
 	f.Must(err)
 	f.Check("whether every scrape has succeeded", e2e.Equal(got, "map[] 1"))
-	expectOnlyCertifiedClients(f, p)
+	expectClientCertificateRequired(f, p)
 }
 
-// expectOnlyCertifiedClients checks that clients without a certificate get no metrics, and cannot fill or break the JSON log.
-func expectOnlyCertifiedClients(f *e2e.Fixture, p *e2e.Process) {
+// expectClientCertificateRequired checks that clients without a certificate get no metrics, and cannot fill or break the JSON log.
+func expectClientCertificateRequired(f *e2e.Fixture, p *e2e.Process) {
 	f.Helper()
 	anonymous := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	for range 50 {

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"syscall"
 	"testing"
@@ -44,7 +45,9 @@ func TestImage(t *testing.T) {
 	state := e2e.ReadFile(t, proc+"/status") + e2e.ReadFile(t, proc+"/mountinfo") + e2e.HTTPGet(metrics)
 	f.Check("the container's status, mounts and metrics",
 		e2e.Contains(state, "Uid:\t65532", "CapEff:\t0000000000000000", "NoNewPrivs:\t1", "/rootfs / ro", `version="v1.2.3"`))
-	f.Check("a license in the container", e2e.Contains(e2e.ReadFile(t, proc+"/root/licenses/k8s.io/client-go/LICENSE"), "Apache License"))
+	containerRoot := filepath.Join(proc, "root")
+	license := e2e.ReadFile(t, filepath.Join(containerRoot, "licenses/k8s.io/client-go/LICENSE"))
+	f.Check("a license in the container", e2e.Contains(license, "Apache License"))
 }
 
 // needContainers skips the test unless runContainer can work.
