@@ -1,0 +1,79 @@
+package informer
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A quiet cache whose bookmarks advance sends no probes. The tests in this file assert that probes
+// are still sent when they are needed.
+
+// startWithSlowProbe returns a quiet informer whose latest probe has just taken the given time.
+// Later requests are fast.
+func startWithSlowProbe(t *testing.T, took time.Duration) (*simulatedServer, testInformer[*Widget]) {
+	server := newSimulatedServer(t, true)
+	go server.notifyProgress()
+	i := startWidgetInformer(t, server.config(), Options{})
+	advance(time.Second)
+
+	start := time.Now()
+	server.setFault(lastingFault{readDelay: took})
+	server.write() // causes probes, which time out until their timeout has grown
+	for time.Since(start) < 10*time.Minute {
+		advance(time.Second)
+		if _, isSeenByProbe := i.source.client.Connection.MadeBy("1", start); isSeenByProbe {
+			server.setFault(lastingFault{})
+			return server, i
+		}
+	}
+	t.Fatal("got no response to a probe within 10 minutes, want one")
+	return nil, i
+}
+
+func TestReportOfASlowProbeEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, i := startWithSlowProbe(t, 35*time.Second)
+		i.wantStatusError("a small read took 35s, so the watch can be that far behind")
+
+		advance(61 * time.Second)
+		i.wantStatusError("")
+
+		probes := len(server.received(probeRequest))
+		advance(time.Hour)
+		server.wantRequests(probeRequest, probes)
+	})
+}
+
+func TestSlowServerGetsOneProbeAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, _ := startWithSlowProbe(t, 3*time.Second)
+		server.setFault(lastingFault{readDelay: 3 * time.Second})
+		before := len(server.received(probeRequest))
+
+		advance(time.Hour)
+
+		if got := len(server.received(probeRequest)) - before; got > 60 {
+			t.Errorf("got %d probes in a quiet hour, want at most 60", got)
+		}
+	})
+}
+
+// The timeout of a probe grows with the duration of the previous probe.
+func TestEarlierSlowProbeDoesNotDelayLeavingAServerWithoutEtcd(t *testing.T) {
+	for phase := time.Duration(0); phase < time.Minute; phase += 10 * time.Second {
+		runInBubble(t, fmt.Sprint("phase ", phase), func(t *testing.T) {
+			server, _ := startWithSlowProbe(t, 25*time.Second)
+			advance(10*time.Minute + phase)
+			connections := server.network.lastPort.Load()
+
+			server.loseEtcd()
+			advance(150 * time.Second)
+
+			if server.network.lastPort.Load() == connections {
+				t.Error("got no new connection after 150 seconds, want one")
+			}
+		})
+	}
+}
