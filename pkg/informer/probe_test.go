@@ -77,3 +77,52 @@ func TestEarlierSlowProbeDoesNotDelayLeavingAServerWithoutEtcd(t *testing.T) {
 		})
 	}
 }
+
+// wantReportWithin fails the test unless the informer reports its cache as stale within the given
+// time.
+func wantReportWithin(t *testing.T, i *Informer, limit time.Duration) {
+	t.Helper()
+	for start := time.Now(); i.Status().Err == nil; advance(time.Second) {
+		if time.Since(start) >= limit {
+			t.Fatalf("got no status error within %v, want the cache reported as stale", limit)
+		}
+	}
+}
+
+// After a GOAWAY, the watches of two namespaces can be on different API servers. If both lose etcd,
+// their bookmarks stop at different resourceVersions.
+func TestAlternatingBookmarksDoNotReplaceProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		i := startWidgetInformer(t, server.config(), Options{})
+		loseEtcd(server, true)
+
+		go func() {
+			for n := 0; sleepUnlessDone(t.Context(), 20*time.Second); n++ {
+				select {
+				case server.frames <- bookmark(11 + n%2):
+				default: // no watch is open
+				}
+			}
+		}()
+
+		wantReportWithin(t, i.Informer, 40*time.Second+195*time.Second) // the second bookmark is the last that advances
+	})
+}
+
+func TestBookmarksReplaceProbesAgainAfterARestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newSimulatedServer(t, true)
+		server.locked(func() { server.etcdRevision = 1_000_000 })
+		go server.notifyProgress()
+		startWidgetInformer(t, server.config(), Options{})
+		advance(3 * time.Minute)
+
+		server.locked(func() { server.etcdRevision, server.cacheRevision = 1, 1 })
+		advance(15 * time.Minute)
+
+		probes := len(server.received(probeRequest))
+		advance(time.Hour)
+		server.wantRequests(probeRequest, probes)
+	})
+}
