@@ -2,6 +2,9 @@ package informer
 
 import (
 	"fmt"
+	"math"
+	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,5 +127,39 @@ func TestBookmarksReplaceProbesAgainAfterARestore(t *testing.T) {
 		probes := len(server.received(probeRequest))
 		advance(time.Hour)
 		server.wantRequests(probeRequest, probes)
+	})
+}
+
+// The API server needs no etcd to respond with 403, so that response must not pass for a healthy
+// probe of the other namespaces.
+func TestForbiddenNamespaceDoesNotHideALostEtcd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newSimulatedServer(t, true)
+		go server.notifyProgress()
+		server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+			if strings.Contains(r.URL.Path, "/namespaces/restricted/") {
+				w.WriteHeader(http.StatusForbidden)
+				return true
+			}
+			return server.serve(w, r)
+		})
+		informers, err := NewForNamespaces(server.config(), &Widget{}, widgets, []string{"n", "restricted"}, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		permitted, forbidden := testInformer[*Widget]{informers[0], t}, informers[1]
+		forbidden.Start(withoutLog(t.Context()))
+		advance(7 * time.Second)
+		permitted.start()
+		advance(10 * time.Minute)
+		permitted.wantStatusError("")
+
+		// Future connections are affected too.
+		server.locked(func() { server.lastPortWithoutEtcd, server.revisionWithoutEtcd = math.MaxInt, server.cacheRevision })
+
+		wantReportWithin(t, permitted.Informer, 195*time.Second)
+		if err := permitted.Status().Err; !strings.Contains(err.Error(), "cannot serve consistent reads") {
+			t.Errorf("got the status error %q, want the error of the probes", err)
+		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -82,7 +83,7 @@ func (i *Informer) run(runContext context.Context) {
 			i.firstSyncDuration.Store(int64(time.Since(start)))
 		}
 	})
-	i.background.Go(func() { i.source.client.RunProbes(ctx, i.checker.RequestCheck) })
+	i.background.Go(func() { i.source.client.RunProbes(ctx, i.isForbidden, i.checker.RequestCheck) })
 	i.background.Go(func() { i.runConsistencyChecks(ctx) })
 	i.background.Go(func() { i.checker.RunConfirmations(ctx) })
 	i.background.Go(func() { i.uncertain.Run(ctx, i.readBackKey) })
@@ -90,6 +91,11 @@ func (i *Informer) run(runContext context.Context) {
 	// Do not defer this call. A deferred Wait would block a panic, and the process would keep
 	// running with a dead informer.
 	i.background.Wait()
+}
+
+// isForbidden reports whether the latest list or watch has failed for lack of permission.
+func (i *Informer) isForbidden() bool {
+	return apierrors.IsForbidden(i.source.tracker.Snapshot().RequestErr)
 }
 
 func (i *Informer) runConsistencyChecks(ctx context.Context) {
