@@ -163,3 +163,19 @@ func TestForbiddenNamespaceDoesNotHideALostEtcd(t *testing.T) {
 		}
 	})
 }
+
+// Deleting a CRD deletes its objects. Each such change asks for a probe, which can no longer succeed.
+func TestProbesSlowDownAfterTheCRDIsDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10, widget("a", "u", 10, "{}"))))
+		startWidgetInformer(t, server.config(), Options{Optional: true})
+		server.intercept(respondWith(http.StatusNotFound, "", allRequests...))
+		server.send(event("DELETED", widget("a", "u", 11, "{}")), endOfWatch)
+		advance(time.Minute)
+		before := len(server.received(probeRequest))
+
+		advance(10 * time.Minute)
+
+		server.wantRequests(probeRequest, before+10)
+	})
+}
