@@ -113,7 +113,7 @@ func (l *lab) silentWatches(ctx context.Context) error {
 
 	l.say("Silencing all watches. They stay open, and there is no error.")
 	l.proxy.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true})
-	// Wait until the canary reports the silent watch as unhealthy.
+	// Three seconds are long enough for the canary to report the silent watch.
 	if err := l.followFor(ctx, 3*time.Second); err != nil {
 		return err
 	}

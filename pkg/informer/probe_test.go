@@ -49,7 +49,7 @@ func TestReportOfASlowProbeEnds(t *testing.T) {
 	})
 }
 
-func TestSlowServerGetsOneProbeAMinute(t *testing.T) {
+func TestSlowServerGetsAtMostOneProbeAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, _ := startWithSlowProbe(t, 3*time.Second)
 		server.setFault(lastingFault{readDelay: 3 * time.Second})
@@ -130,8 +130,8 @@ func TestBookmarksReplaceProbesAgainAfterARestore(t *testing.T) {
 	})
 }
 
-// The API server needs no etcd to respond with 403, so that response must not pass for a healthy
-// probe of the other namespaces.
+// The API server can respond with 403 without etcd. A 403 in one namespace must therefore not reset
+// the count of failed probes, which all namespaces of a connection share.
 func TestForbiddenNamespaceDoesNotHideALostEtcd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newSimulatedServer(t, true)
@@ -154,7 +154,7 @@ func TestForbiddenNamespaceDoesNotHideALostEtcd(t *testing.T) {
 		advance(10 * time.Minute)
 		permitted.wantStatusError("")
 
-		// Future connections are affected too.
+		// All API servers lose etcd, so a new connection does not help.
 		server.locked(func() { server.lastPortWithoutEtcd, server.revisionWithoutEtcd = math.MaxInt, server.cacheRevision })
 
 		wantReportWithin(t, permitted.Informer, 195*time.Second)
@@ -164,7 +164,7 @@ func TestForbiddenNamespaceDoesNotHideALostEtcd(t *testing.T) {
 	})
 }
 
-// Deleting a CRD deletes its objects. Each such change asks for a probe, which can no longer succeed.
+// Deleting a CRD deletes its objects. Each deletion causes a probe, and that probe gets a 404.
 func TestProbesSlowDownAfterTheCRDIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10, widget("a", "u", 10, "{}"))))
