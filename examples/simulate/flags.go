@@ -104,7 +104,7 @@ func addSettingFlags(flags *flag.FlagSet) *manager.Options {
 	settings := manager.NewOptions("simulate", managerFlags)
 	for _, name := range []string{
 		"workers", "workers-per-namespace", "reconcile-timeout", "retry-base-delay", "retry-max-delay", "retry-qps", "retry-burst",
-		"queue-fifo", "queue-share-high", "queue-share-normal", "queue-share-low", "queue-share-retry",
+		"queue-fifo", "queue-share-high", "queue-share-normal", "queue-share-low", "queue-share-requeue",
 	} {
 		f := managerFlags.Lookup(name)
 		flags.Var(f.Value, name, f.Usage+" (same as the manager's flag)")

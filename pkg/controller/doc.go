@@ -16,14 +16,9 @@
 //
 // Priorities divide the workers' time by their shares, and within a priority namespaces divide it
 // equally. A reconcile counts against its namespace in full, and against its priority for at most
-// 10 seconds. No key starves. Failing keys have the lowest priority, and neither they nor one
-// namespace get the last worker. Options.Order replaces all of these rules.
-//
-// With the default options, beside one hung namespace and one namespace with a backlog of keys that
-// take up to 2 seconds, an edit in a third namespace starts within 15 seconds. A key with Normal
-// priority starts within 3 minutes. Both bounds assume that the third namespace gets at most one
-// such key every 10 seconds, and that its reconciles take milliseconds. docs/reference/queue.md
-// says what this order costs, and how to simulate other options and loads.
+// 10 seconds. No key starves. Retries and requeues have the lowest priority, and one namespace
+// never gets the last worker. Options.Order replaces all of these rules. docs/reference/queue.md
+// says what this order costs, and how to simulate your load.
 //
 // # Limits
 //
@@ -36,8 +31,7 @@
 //   - A reconcile that never returns blocks its own key until the process exits.
 //   - A running reconcile is never interrupted for another key. One namespace leaves a worker free
 //     (see Options.WorkersPerNamespace), but slow keys that are cluster-scoped or in two namespaces
-//     can occupy all workers, unless all of them have Retry priority. Even a key with High priority
-//     then waits until a worker is free.
+//     can occupy all workers. Even a key with High priority then waits until a worker is free.
 //   - A priority whose reconciles take longer than 10 seconds gets more than its share of the time.
 //   - The queue forgets the time that a namespace has used once the namespace has no more keys.
 //   - Keys with the same namespace and priority are processed first in, first out, even if some of

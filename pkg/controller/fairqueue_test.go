@@ -50,8 +50,8 @@ func TestWorkerTimeIsDividedByShares(t *testing.T) {
 		},
 		{
 			name:     "retries do not starve beside a backlog",
-			backlogs: []backlog{{"low", PriorityLow, time.Second}, {"retry", PriorityRetry, time.Second}},
-			want:     map[string]float64{"low": 16.0 / 17, "retry": 1.0 / 17},
+			backlogs: []backlog{{"low", PriorityLow, time.Second}, {"retry", PriorityRequeue, time.Second}},
+			want:     map[string]float64{"low": 16.0 / 18, "retry": 2.0 / 18},
 		},
 		{
 			name:     "only the first 10 seconds of a reconcile count against its priority",
@@ -381,21 +381,14 @@ func TestNewObjectPollsAheadOfPeriodicKeys(t *testing.T) {
 	}
 }
 
-// checkAgainstFIFO fails if a scenario takes over 10 % longer with our queue than with a FIFO that has the same backoff. If all
-// keys are retries, Run reserves a worker, so it gets one more worker than the FIFO.
-func checkAgainstFIFO(t *testing.T, areRetries bool, scenario func(*testing.T, contender) time.Duration) {
+// checkAgainstFIFO fails if a scenario takes over 10 % longer with our queue than with a FIFO that has the same backoff.
+func checkAgainstFIFO(t *testing.T, scenario func(*testing.T, contender) time.Duration) {
 	t.Helper()
 	measure := func(start contender) (took time.Duration) {
 		synctest.Test(t, func(t *testing.T) { took = scenario(t, start) })
 		return took
 	}
-	run := withRun
-	if areRetries {
-		run = func(t *testing.T, workers int, reconcile ReconcileFunc) addFunc {
-			return withRun(t, workers+1, reconcile)
-		}
-	}
-	ours, ownLoop, fifo := measure(run), measure(withOwnLoop), measure(withFIFO)
+	ours, ownLoop, fifo := measure(withRun), measure(withOwnLoop), measure(withFIFO)
 	t.Logf("Run %v, own loop %v, FIFO %v", ours, ownLoop, fifo)
 	if want := fifo * 11 / 10; max(ours, ownLoop) > want {
 		t.Errorf("took %v with Run and %v with an own loop, want at most %v", ours, ownLoop, want)
@@ -410,7 +403,7 @@ func TestRecoveryIsAsFastAsWithAFIFO(t *testing.T) {
 	}
 	for _, failureTakes := range []time.Duration{time.Millisecond, 2 * time.Second} {
 		t.Run(fmt.Sprint("a failure takes ", failureTakes), func(t *testing.T) {
-			checkAgainstFIFO(t, true, func(t *testing.T, start contender) time.Duration {
+			checkAgainstFIFO(t, func(t *testing.T, start contender) time.Duration {
 				endOfOutage, converged := time.Now().Add(3*time.Minute), make(chan struct{}, 2000)
 				add := start(t, 4, func(context.Context, cache.ObjectName) (Result, error) {
 					if time.Now().Before(endOfOutage) {
@@ -445,7 +438,7 @@ func TestThroughputIsThatOfAFIFO(t *testing.T) {
 	for name, o := range tests {
 		for _, workers := range []int{1, 2, 4, 16} {
 			t.Run(fmt.Sprintf("%s, %d workers", name, workers), func(t *testing.T) {
-				checkAgainstFIFO(t, o.err != nil, func(t *testing.T, start contender) time.Duration {
+				checkAgainstFIFO(t, func(t *testing.T, start contender) time.Duration {
 					reconciled := make(chan struct{}, 4000)
 					add := start(t, workers, func(context.Context, cache.ObjectName) (Result, error) {
 						time.Sleep(o.takes)

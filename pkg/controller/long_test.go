@@ -13,6 +13,8 @@ func TestRandomWorkloadsTakeAsLongWithTheFIFOAsWithClientGoAllSeeds(t *testing.T
 	testRandomWorkloadsWithTheFIFO(t, 300)
 }
 
+func TestWaitsBesideSlowNeighborsAllSeeds(t *testing.T) { testWaitsBesideSlowNeighbors(t, 200) }
+
 func TestNoKeyWaitsLongerThanItsBoundAllSeeds(t *testing.T) { testBounds(t, 1000) }
 
 func TestWaitsBesideAHungAndABusyNamespaceAllSeeds(t *testing.T) {

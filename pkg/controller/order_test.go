@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,7 +39,7 @@ func TestCustomOrderAloneDecidesWhichKeyIsNext(t *testing.T) {
 
 	q.AddWithPriority(key("a", "first"), PriorityLow)
 	q.AddWithPriority(key("b", "second"), PriorityHigh)
-	q.AddWithPriority(key("a", "third"), PriorityRetry)
+	q.AddWithPriority(key("a", "third"), PriorityRequeue)
 	q.AddWithPriority(key("a", "first"), PriorityHigh)
 	q.AddWithPriority(key("b", "second"), PriorityLow)
 
@@ -68,11 +67,11 @@ func TestCustomOrderKeepsTheBackoffTheTriggersAndTheWorkerTime(t *testing.T) {
 		for _, o := range q.Recent() {
 			got = append(got, fmt.Sprint(o.StartTime.Sub(start), " ", o.Priority, " ", o.Triggers[0].Type))
 		}
-		want := []string{"0s Low " + string(TriggerManual), "2s Retry " + string(TriggerRetry), "5s Retry " + string(TriggerRetry)}
+		want := []string{"0s Low " + string(TriggerManual), "2s Requeue " + string(TriggerRetry), "5s Requeue " + string(TriggerRetry)}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("reconciles (-want +got):\n%s", diff)
 		}
-		if got := q.WorkerSeconds(PriorityRetry); got != 2 {
+		if got := q.WorkerSeconds(PriorityRequeue); got != 2 {
 			t.Errorf("got %v worker seconds for the retries, want 2", got)
 		}
 	})
@@ -97,95 +96,30 @@ func TestOrderMustBeEmpty(t *testing.T) {
 	}
 }
 
-// client-go's workqueue wakes no worker for a key that is already queued.
-func TestEditOfAQueuedRetryGetsTheReservedWorker(t *testing.T) {
-	for name, namespaces := range map[string]int{"of the queue": 10, "of the namespace": 1} {
-		synctest.Test(t, func(t *testing.T) {
-			q := newQueue(t, Options{})
-			run(t, q, func(context.Context, cache.ObjectName) (Result, error) { <-t.Context().Done(); return Result{}, nil })
-			var last cache.ObjectName
-			for n := range 10 {
-				last = key(strconv.Itoa(n%namespaces), strconv.Itoa(n))
-				q.AddWithPriority(last, PriorityRetry)
-			}
-			synctest.Wait()
-			before := q.Len()
-
-			q.AddWithPriority(last, PriorityHigh)
-
-			if synctest.Wait(); q.Len() != before-1 {
-				t.Errorf("the last worker %s: got %d queued keys, want %d", name, q.Len(), before-1)
-			}
-		})
-	}
-}
-
-func TestHowManyWorkersHungRetriesHold(t *testing.T) {
+func TestPriorityDependsOnlyOnWhatHasAddedTheKey(t *testing.T) {
 	for name, test := range map[string]struct {
-		options Options
-		want    int32
+		add  func(*Queue, cache.ObjectName)
+		want string
 	}{
-		"default options":              {Options{}, 4},
-		"one worker":                   {Options{Workers: 1}, 1},
-		"no limit for namespaces":      {Options{WorkersPerNamespace: 5}, 4},
-		"a lower limit for namespaces": {Options{WorkersPerNamespace: 1}, 4},
-		"a FIFO":                       {Options{Order: workqueue.DefaultQueue[cache.ObjectName]()}, 5},
+		"a backoff": {(*Queue).AddRateLimited, "a/web Requeue"},
+		"a delay":   {func(q *Queue, k cache.ObjectName) { q.AddAfter(k, time.Second) }, "a/web Requeue"},
+		"a resync":  {func(q *Queue, k cache.ObjectName) { q.AddWithPriority(k, PriorityLow) }, "a/web Low"},
+		"an event":  {(*Queue).Add, "a/web Normal"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			var hung atomic.Int32
-			q := newQueue(t, test.options)
-			run(t, q, func(_ context.Context, k cache.ObjectName) (Result, error) {
-				if q.NumRequeues(k) > 0 {
-					hung.Add(1)
-					<-t.Context().Done()
+		for _, err := range []error{nil, errDown} {
+			synctest.Test(t, func(t *testing.T) {
+				q, k := newQueue(t, Options{}), key("a", "web")
+				q.AddWithPriority(k, PriorityLow)
+				q.ProcessNextItem(t.Context(), returning(err))
+
+				test.add(q, k)
+
+				if advance(time.Second); enqueued(q) != test.want {
+					t.Errorf("%s after the error %v: got %q, want %q", name, err, enqueued(q), test.want)
 				}
-				return Result{}, errDown
 			})
-			for n := range 20 {
-				q.AddWithPriority(key(strconv.Itoa(n), "web"), PriorityLow)
-			}
-
-			if advance(time.Minute); hung.Load() != test.want {
-				t.Errorf("%s: got %d running retries, want %d", name, hung.Load(), test.want)
-			}
-		})
+		}
 	}
-}
-
-func TestResyncLeavesAFailingKeyAtRetryPriority(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q, k := newQueue(t, Options{}), key("a", "web")
-		q.AddWithPriority(k, PriorityLow)
-		q.ProcessNextItem(t.Context(), returning(errDown))
-
-		for _, test := range []struct {
-			added Priority
-			want  string
-		}{{PriorityLow, "a/web Retry"}, {PriorityNormal, "a/web Normal"}} {
-			if q.AddWithPriority(k, test.added); enqueued(q) != test.want {
-				t.Errorf("after adding with %v: got %q, want %q", test.added, enqueued(q), test.want)
-			}
-		}
-	})
-}
-
-func TestOwnWorkerLoopGetsRetryPriorityFromAddRateLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q, k := newQueue(t, Options{}), key("a", "web")
-		q.AddWithPriority(k, PriorityLow)
-
-		for _, test := range []struct {
-			requeue func(cache.ObjectName)
-			want    string
-		}{{q.AddRateLimited, "a/web Retry"}, {func(k cache.ObjectName) { q.AddAfter(k, time.Second) }, "a/web Low"}} {
-			q.Get()
-			test.requeue(k)
-			q.Done(k)
-			if advance(time.Second); enqueued(q) != test.want {
-				t.Errorf("got %q, want %q", enqueued(q), test.want)
-			}
-		}
-	})
 }
 
 // The retries have the smallest share, and the edits keep all workers busy.
@@ -214,8 +148,8 @@ func TestRetriesRecoverBesideABacklog(t *testing.T) {
 		got := await(t, converged, 500)
 
 		t.Log("the recovery took", got)
-		if got > 3*time.Minute {
-			t.Errorf("the recovery took %v, want at most 3m: the backoff, and 2.5s of work on 1/257 of five workers", got)
+		if got > 2*time.Minute {
+			t.Errorf("the recovery took %v, want at most 2m: the backoff, and 2.5s of work on 2/258 of five workers", got)
 		}
 	})
 }

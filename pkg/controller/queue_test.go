@@ -61,7 +61,7 @@ func TestKeysThatTakeNoTimeAreServedByShares(t *testing.T) {
 }
 
 func TestPriorityOutOfRangeCountsAsTheNearest(t *testing.T) {
-	for added, want := range map[Priority]Priority{PriorityHigh + 1: PriorityHigh, 1 << 30: PriorityHigh, -1 << 30: PriorityRetry} {
+	for added, want := range map[Priority]Priority{PriorityHigh + 1: PriorityHigh, 1 << 30: PriorityHigh, -1 << 30: PriorityRequeue} {
 		t.Run(added.String(), func(t *testing.T) {
 			q := newQueue(t, Options{Shares: map[Priority]int{added: 3}})
 
@@ -80,7 +80,8 @@ func TestPriorityOutOfRangeCountsAsTheNearest(t *testing.T) {
 }
 
 func TestRequeuesHaveNormalPriorityForAMinuteAfterAChange(t *testing.T) {
-	for err, later := range map[error]Priority{nil: PriorityLow, errDown: PriorityRetry} {
+	const later = PriorityRequeue
+	for _, err := range []error{nil, errDown} {
 		for _, test := range []struct {
 			name  string
 			added Priority
@@ -131,20 +132,24 @@ func TestQueueDurationCountsFromTheLastPriority(t *testing.T) {
 	})
 }
 
-// With one priority and one namespace, every call must have the same effect as on client-go's
-// queue. With several priorities or namespaces, only the order of the keys can differ.
+// With the FIFO, or with one priority and one namespace, every call must have the same effect as on
+// client-go's queue. Otherwise, only the order of the keys can differ.
 func TestRandomCallsHaveTheSameEffectAsInClientGo(t *testing.T) { testRandomCalls(t, 20) }
 
 func testRandomCalls(t *testing.T, seeds uint64) {
 	for n := range seeds {
 		synctest.Test(t, func(t *testing.T) {
-			random, isFIFO := rand.New(rand.NewPCG(*seed+n, 0)), n%2 == 0
-			ours, peer := newQueue(t, Options{}), workqueue.NewTypedDelayingQueue[cache.ObjectName]()
+			random, isFIFO, isOneFlow := rand.New(rand.NewPCG(*seed+n, 0)), n%3 == 0, n%3 == 1
+			var o Options
+			if isFIFO {
+				o.Order = workqueue.DefaultQueue[cache.ObjectName]()
+			}
+			ours, peer := newQueue(t, o), workqueue.NewTypedDelayingQueue[cache.ObjectName]()
 			defer peer.ShutDown()
 			var processing []cache.ObjectName
 			for step := range 300 {
-				k, priority := key("a", strconv.Itoa(random.IntN(8))), PriorityLow
-				if !isFIFO {
+				k, priority := key("a", strconv.Itoa(random.IntN(8))), PriorityRequeue
+				if !isOneFlow {
 					k.Namespace, priority = strconv.Itoa(random.IntN(3)), Priority(random.IntN(5)-1)
 				}
 				switch random.IntN(6) {
@@ -159,7 +164,7 @@ func testRandomCalls(t *testing.T, seeds uint64) {
 					time.Sleep(time.Duration(random.Int64N(int64(10 * time.Second))))
 				case 4:
 					got, want := getAll(ours), getAll(peer)
-					if !isFIFO {
+					if !isFIFO && !isOneFlow {
 						slices.SortFunc(got, compareKeys)
 						slices.SortFunc(want, compareKeys)
 					}

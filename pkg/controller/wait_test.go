@@ -11,7 +11,7 @@ import (
 )
 
 // The tests in this file assert how long a key can wait for a worker. The package comment of
-// fairqueue states the formula, and docs/reference/queue.md states the concrete bounds.
+// fairqueue states the formula.
 
 // bound returns how long the oldest key of a flow can wait. The variables have the names that the comment of fairqueue uses.
 func (l load) bound(f flow) time.Duration {
@@ -27,15 +27,9 @@ func (l load) bound(f flow) time.Duration {
 		}
 	}
 	W, L := float64(o.Workers), float64(o.WorkersPerNamespace)
-	workersBeside := func(H float64) float64 {
-		if R := max(L-1, 1); f.priority == PriorityRetry {
-			return min(R, W-H*L, max(W-1, 1)-H*R)
-		}
-		return min(L, W-H*L)
-	}
-	F := workersBeside(float64(len(hung)))
+	F := min(L, W-float64(len(hung))*L)
 	if F < 1 { // The hung namespaces can hold all workers, so their reconciles count toward T.
-		F, hung = workersBeside(0), nil
+		F, hung = min(L, W), nil
 	}
 
 	T, D := 10.0, 0.0
@@ -88,7 +82,7 @@ func randomLoad(seed uint64) load {
 	o.WorkersPerNamespace = pick(random, 0, 0, 1+random.IntN(o.Workers))
 	o.ReconcileTimeout = pick(random, 0, 0, between(20*time.Second, time.Hour))
 	o.Shares = pick(random, nil, nil, map[Priority]int{
-		PriorityRetry: upTo(20), PriorityLow: upTo(20), PriorityNormal: upTo(20), PriorityHigh: upTo(20),
+		PriorityRequeue: upTo(20), PriorityLow: upTo(20), PriorityNormal: upTo(20), PriorityHigh: upTo(20),
 	})
 	l := load{options: withDefaults(o), duration: 2 * time.Hour}
 
@@ -128,7 +122,7 @@ func randomLoad(seed uint64) load {
 		l.groups = append(l.groups, bursts(o, pick(random, PriorityLow, PriorityHigh), between(time.Second, time.Hour),
 			between(slow/10, 2*time.Second), upTo(100), upTo(3))...)
 	}
-	for priority := PriorityRetry; priority <= PriorityHigh; priority++ {
+	for priority := PriorityRequeue; priority <= PriorityHigh; priority++ {
 		l.groups = append(l.groups, group{
 			namespace: quiet, priority: priority, count: 200, takes: 5 * time.Millisecond,
 			at: between(time.Second, time.Hour), interval: between(10*time.Second, 10*time.Minute),
@@ -200,7 +194,7 @@ func testBounds(t *testing.T, count uint64) {
 
 			l.checkBounds(t, ours)
 			peerWaits := longestWaitsAsOldest(peer)
-			for priority := PriorityRetry; priority <= PriorityHigh; priority++ {
+			for priority := PriorityRequeue; priority <= PriorityHigh; priority++ {
 				f := flow{quiet, priority}
 				t.Logf("a %v key of the quiet namespace waits for up to %v, and with client-go for up to %v",
 					priority, longestWait(ours, f), longestWait(peer, f))
@@ -320,19 +314,10 @@ func TestLoadsThatCanStarveKeys(t *testing.T) {
 			group{priority: PriorityLow, count: 100, interval: time.Minute, takes: 10 * time.Millisecond}, time.Minute,
 		},
 		{
-			"retries beside the hung retries of one namespace", 5, []group{hung(10, PriorityRetry)}, every10s(PriorityRetry), time.Second,
-		},
-		{
-			// Whenever the quiet namespace frees its only worker, another retry is running.
-			"a retry in a busy namespace, with two workers and ten namespaces that fail slowly", 2,
-			append(failingIn(10), group{namespace: quiet, count: 30, takes: 1100 * time.Millisecond, then: isAddedAgain}),
-			group{priority: PriorityRetry, count: 1, at: 10 * time.Minute, takes: 10 * time.Millisecond}, 5 * time.Minute,
-		},
-		{
 			// The flow of the failing key is deleted during each backoff. Each namespace should still get half of the time.
-			"Low keys beside one key that fails after a minute", 1,
-			[]group{{namespace: "failing", count: 1, takes: time.Minute, then: fails}},
-			group{priority: PriorityLow, count: 100, takes: time.Second}, 4 * time.Minute,
+			"requeues beside one key that fails after a minute", 1,
+			[]group{{namespace: "failing", priority: PriorityRequeue, count: 1, takes: time.Minute, then: fails}},
+			group{priority: PriorityRequeue, count: 100, takes: time.Second}, 4 * time.Minute,
 		},
 		{
 			// Each edit moves the only Normal key of the namespace to High, which deletes its flow.

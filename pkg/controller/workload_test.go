@@ -167,42 +167,27 @@ func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
 	}
 }
 
-// The namespace "shop" restarts with 1,000 healthy keys. Each of the other namespaces has one key that fails slowly.
-func TestSlowFailingKeysInManyNamespacesCostTheHealthyOnesLittle(t *testing.T) {
+// The namespace "shop" restarts with 1,000 healthy keys. Each of the other namespaces has one key that keeps coming back.
+func TestRestartBesideRequeuesInManyNamespaces(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("simulates 18 workloads of 1,000 keys")
-	}
-	for _, failing := range []struct {
-		count int
-		takes time.Duration
-	}{{10, 30 * time.Second}, {30, 5 * time.Second}, {20, 20 * time.Second}} {
-		for _, workers := range []int{2, 3, 5, 6, 8, 16} {
-			t.Run(fmt.Sprintf("%d fail after %v, %d workers", failing.count, failing.takes, workers), func(t *testing.T) {
-				random, w := rand.New(rand.NewPCG(*seed, 0)), workload{workers: workers}
-				for range 1000 {
-					w.add("shop", object{takes: 500 * time.Millisecond})
-				}
-				for n := range failing.count {
-					w.add(strconv.Itoa(n), object{takes: failing.takes, err: errDown})
-				}
-				w.shuffle(random)
-				for range 60 {
-					w.addEdit(random, "shop", time.Hour)
-				}
+	for namespaces, neighbor := range map[int]object{
+		10:  {takes: 30 * time.Second, err: errDown},
+		200: {takes: 800 * time.Millisecond, period: 20 * time.Second},
+	} {
+		w := workload{workers: DefaultWorkers}
+		for range 1000 {
+			w.add("shop", object{takes: 500 * time.Millisecond})
+		}
+		for n := range namespaces {
+			w.add(strconv.Itoa(n), neighbor)
+		}
+		w.shuffle(rand.New(rand.NewPCG(*seed, 0)))
 
-				restart, edits := w.run(t, withOptions(Options{}))
-				peerRestart, _ := w.run(t, withClientGo)
+		restart, _ := w.run(t, withOptions(Options{}))
+		peerRestart, _ := w.run(t, withClientGo)
 
-				ratio := float64(restart) / float64(peerRestart)
-				t.Logf("the restart takes %v, or %.2f times client-go's, and the median edit %v", restart, ratio, percentile(edits, 50))
-				if got := percentile(edits, 50); got > 100*time.Millisecond {
-					t.Errorf("the median edit took %v, want at most 100ms", got)
-				}
-				if workers >= 5 && ratio > 1.3 {
-					t.Errorf("the restart took %.2f times as long as with client-go, want at most 1.3", ratio)
-				}
-			})
+		if restart > 2*peerRestart {
+			t.Errorf("beside %d namespaces, the restart took %v, want at most twice client-go's %v", namespaces, restart, peerRestart)
 		}
 	}
 }
@@ -283,7 +268,7 @@ func testRandomWorkloads(t *testing.T, count uint64) {
 		ratio := float64(restart) / float64(peerRestart)
 		restartRatios = append(restartRatios, ratio)
 		editRatios = append(editRatios, float64(percentile(edits, 90))/float64(percentile(peerEdits, 90)))
-		if ratio > 3 {
+		if ratio > 2 {
 			t.Logf("seed %d: the restart takes %v, and %v with client-go", *seed+n, restart, peerRestart)
 		}
 	}
@@ -298,7 +283,7 @@ func testRandomWorkloads(t *testing.T, count uint64) {
 	}{
 		{"restart", restartRatios, 50, 1.05},
 		{"restart", restartRatios, 90, 1.2},
-		{"restart", restartRatios, 100, 10},
+		{"restart", restartRatios, 100, 2.5},
 		{"edit", editRatios, 50, 1},
 		{"edit", editRatios, 90, 1.5},
 	} {

@@ -36,7 +36,7 @@ func TestDefaultOptions(t *testing.T) {
 		HighShare:            256,
 		NormalShare:          64,
 		LowShare:             16,
-		RetryShare:           1,
+		RequeueShare:         2,
 		RetryBurst:           100,
 		ShutdownTimeout:      30 * time.Second,
 		HealthAddress:        ":8081",
@@ -78,7 +78,7 @@ func TestValidateNamesTheInvalidFlag(t *testing.T) {
 		{"no share for High", "--queue-share-high=0", "--queue-share-high: want more than 0"},
 		{"no share for Normal", "--queue-share-normal=-1", "--queue-share-normal: want more than 0"},
 		{"no share for Low", "--queue-share-low=0", "--queue-share-low: want more than 0"},
-		{"no share for Retry", "--queue-share-retry=0", "--queue-share-retry: want more than 0"},
+		{"no share for Requeue", "--queue-share-requeue=0", "--queue-share-requeue: want more than 0"},
 		{"negative rate of retries", "--retry-qps=-1", "--retry-qps: want more than 0, or 0 for no limit"},
 		{"no burst of retries", "--retry-burst=0", "--retry-burst: want more than 0"},
 		{"FIFO", "--queue-fifo", ""},
@@ -140,12 +140,12 @@ func TestRetryQPSLimitsAllKeysTogether(t *testing.T) {
 
 func TestQueueFlagsApplyWhereAControllerHasNoSetting(t *testing.T) {
 	o := parseOptions(t, "--retry-base-delay=10s", "--queue-share-high=7", "--queue-share-normal=6", "--queue-share-low=5",
-		"--queue-share-retry=4")
+		"--queue-share-requeue=4")
 
 	got := o.QueueOptions(controller.Options{Shares: map[controller.Priority]int{controller.PriorityNormal: 2}})
 
 	want := map[controller.Priority]int{
-		controller.PriorityHigh: 7, controller.PriorityNormal: 2, controller.PriorityLow: 5, controller.PriorityRetry: 4,
+		controller.PriorityHigh: 7, controller.PriorityNormal: 2, controller.PriorityLow: 5, controller.PriorityRequeue: 4,
 	}
 	if diff := cmp.Diff(want, got.Shares, cmpopts.IgnoreUnexported(Options{})); diff != "" {
 		t.Errorf("shares (-want +got):\n%s", diff)

@@ -130,25 +130,6 @@ batch used 100% of the worker time in the last 5m0s`
 	})
 }
 
-func TestExplainSaysThatTheRetriesAreAtTheirLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := start(t, setup{cached: []any{webApp("web")}, live: map[string]any{webPath: webApp("web")}})
-		for n := range controller.DefaultWorkers - 1 {
-			f.queue.AddWithPriority(cache.NewObjectName(fmt.Sprint("team-", n), "web"), controller.PriorityRetry)
-			f.queue.Get()
-		}
-		f.queue.AddWithPriority(cache.NewObjectName("prod", "web"), controller.PriorityRetry)
-
-		got := queueStepOf(t, f.explainWeb(t))
-
-		for _, want := range []string{"with priority Retry (share 1)", "the retries are at their limit of 4 workers, held by team-"} {
-			if !strings.Contains(got, want) {
-				t.Errorf("got the step %q, want %q in it", got, want)
-			}
-		}
-	})
-}
-
 func TestExplainSaysWhatAQueuedKeyWaitsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, setup{cached: []any{webApp("web")}, live: map[string]any{webPath: webApp("web")}})

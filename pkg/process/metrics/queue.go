@@ -106,7 +106,7 @@ func collectLongestWaits(samples chan<- prometheus.Metric, name string, entries 
 			longest[e.Priority] = max(longest[e.Priority], time.Since(e.Since))
 		}
 	}
-	for priority := controller.PriorityRetry; priority <= controller.PriorityHigh; priority++ {
+	for priority := controller.PriorityRequeue; priority <= controller.PriorityHigh; priority++ {
 		samples <- gauge("steadwatch_queue_longest_wait_seconds", "How long the oldest queued key has waited for a worker, by priority.",
 			prometheus.Labels{"controller": name, "priority": priority.String()}, longest[priority].Seconds())
 	}
@@ -116,7 +116,7 @@ func collectLongestWaits(samples chan<- prometheus.Metric, name string, entries 
 // priority. It reads the time from the queue, which includes running reconciles. A counter that is
 // incremented after each reconcile would miss a reconcile that hangs.
 func collectWorkerSeconds(samples chan<- prometheus.Metric, queue *controller.Queue) {
-	for priority := controller.PriorityRetry; priority <= controller.PriorityHigh; priority++ {
+	for priority := controller.PriorityRequeue; priority <= controller.PriorityHigh; priority++ {
 		labels := prometheus.Labels{"controller": queue.Name(), "priority": priority.String()}
 		seconds := queue.WorkerSeconds(priority)
 		samples <- counter("steadwatch_worker_seconds_total", "Total time that workers spent on reconciles, by priority.", labels, seconds)

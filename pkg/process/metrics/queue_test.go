@@ -93,7 +93,7 @@ func checkTimesByPriority(t *testing.T, o controller.Options) {
 		r.CheckMetrics("after both", map[string]string{
 			`steadwatch_worker_seconds_total{controller="webapp",priority="High"}`:         "20",
 			`steadwatch_worker_seconds_total{controller="webapp",priority="Low"}`:          "0",
-			`steadwatch_worker_seconds_total{controller="webapp",priority="Retry"}`:        "0",
+			`steadwatch_worker_seconds_total{controller="webapp",priority="Requeue"}`:      "0",
 			`steadwatch_queue_longest_wait_seconds{controller="webapp",priority="High"}`:   "0",
 			`steadwatch_queue_duration_seconds_count{controller="webapp",priority="High"}`: "2",
 			`steadwatch_queue_duration_seconds_sum{controller="webapp",priority="High"}`:   "10",

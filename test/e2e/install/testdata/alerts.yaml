@@ -12,7 +12,7 @@ tests:
   - {series: 'steadwatch_canary_last_observed_timestamp_seconds{instance="b"}', values: 0x22 1380+60x60}
   - {series: 'steadwatch_informer_stale{instance="a", resource="pods"}', values: 1x2 0x17 stale}
   - {series: 'steadwatch_queue_longest_wait_seconds{instance="a", priority="Low"}', values: 0+60x10 0x9 stale}
-  - {series: 'steadwatch_queue_longest_wait_seconds{instance="b", priority="Retry"}', values: 600x60}
+  - {series: 'steadwatch_queue_longest_wait_seconds{instance="b", priority="Requeue"}', values: 0x22 0+60x10 0x30}
   promql_expr_test:
   - expr: &fired |
       count by (alertname, severity, namespace, name, shard, object_shard, watched_cluster, watched_namespace) (
@@ -306,3 +306,15 @@ tests:
     eval_time: 50m
     exp_samples:
     - {labels: '{alertname="SteadwatchNoLeader", severity="critical"}', value: 1}
+
+- name: only the polls are late
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_build_info{instance="a"}', values: 1x60}
+  - {series: 'leader_election_master_status{instance="a", name="backup"}', values: 1x60}
+  - {series: 'steadwatch_queue_longest_wait_seconds{instance="a", priority="Requeue"}', values: 10x60}
+  promql_expr_test:
+  - expr: *fired
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{alertname="SteadwatchQueueBacklog", severity="warning"}', value: 1}
