@@ -230,3 +230,30 @@ func setUpOwner[O informer.Type](t *testing.T, kind string) (*shared.Scope, chil
 	scope := shared.NewFactory(&rest.Config{}, shared.FactoryOptions{}).NewScope(t.Context())
 	return scope, child.NewOwner(shared.Namespaced[O](scope, widgets, shared.Options{}), kind, queue, nil, fieldManager)
 }
+
+// The worker loop of sample-controller passes its own context to each reconcile.
+func TestPruneKeepsAFailedChildWithAnyContext(t *testing.T) {
+	_, owners := setUpOwner[object](t, "Widget")
+	owner := &metav1.ObjectMeta{Namespace: "prod", Name: "owner", UID: "owner", Generation: 1}
+	ctx, kube := t.Context(), fake.NewClientset()
+	set := child.NewSet(owners, secrets, kube.CoreV1().Secrets, child.Options{})
+	existing, err := set.Apply(ctx, owner, corev1ac.Secret("password", ""))
+	mustSucceed(t, err)
+	mustSucceed(t, set.Informer().GetIndexer().Add(existing))
+	kube.PrependReactor("patch", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, &corev1.Secret{}, errUnavailable
+	})
+
+	var keep []*corev1.Secret
+	if applied, err := set.Apply(ctx, owner, corev1ac.Secret("password", "").WithLabels(map[string]string{"a": "b"})); err == nil {
+		keep = append(keep, applied)
+	}
+	pruneErr := set.Prune(ctx, owner, keep...)
+
+	if _, err := kube.Tracker().Get(secrets, "prod", "password"); err != nil {
+		t.Errorf("got %q after Prune has returned %v, want the Secret to exist", err, pruneErr)
+	}
+	if pruneErr == nil || !strings.Contains(pruneErr.Error(), "child.ResetFailures") {
+		t.Errorf("got the error %v, want one that names the missing call", pruneErr)
+	}
+}
