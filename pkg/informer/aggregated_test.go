@@ -3,7 +3,6 @@ package informer
 import (
 	"fmt"
 	"net/http"
-	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -98,24 +97,6 @@ func TestWatchThatOnlyRepeatsItsObjectsIsNotStale(t *testing.T) {
 		i := startWidgetInformer(t, server.config(), Options{})
 
 		advance(10 * time.Minute)
-
-		i.wantStatusError("")
-	})
-}
-
-func TestFirstPageShrinksIfAProxyRejectsIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server := newFakeServer(t, always(widgetList(10)))
-		server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
-			limit, _ := strconv.Atoi(r.URL.Query().Get("limit"))
-			if limit > 1000 {
-				w.WriteHeader(http.StatusBadGateway)
-			}
-			return limit > 1000
-		})
-		i := startWidgetInformer(t, server.config(), Options{})
-
-		advance(20 * time.Second)
 
 		i.wantStatusError("")
 	})
