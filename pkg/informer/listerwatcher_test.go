@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -131,4 +132,31 @@ func TestRepairedObjectExistsBeforeItIsDelivered(t *testing.T) {
 			t.Errorf("got Exists = %t and the undecodable objects %v, want true and none", exists, undecodable)
 		}
 	})
+}
+
+// A watch without a resourceVersion starts with all existing objects.
+func TestEachWatchWithoutAVersionDeliversExistingObjects(t *testing.T) {
+	for _, version := range []string{"", "0"} {
+		runInBubble(t, "version="+version, func(t *testing.T) {
+			server := newFakeServer(t, nil)
+			lw, err := NewListerWatcher[*Widget](server.config(), widgets, ListerWatcherOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for n := range 2 {
+				w, err := lw.WatchWithContext(t.Context(), metav1.ListOptions{ResourceVersion: version})
+				if err != nil {
+					t.Fatal(err)
+				}
+				server.send(event("ADDED", widget("a", "u", 9, "{}")))
+				select {
+				case <-w.ResultChan():
+				case <-time.After(time.Minute):
+					t.Errorf("watch %d: got no event, want the existing object", n)
+				}
+				w.Stop()
+				synctest.Wait()
+			}
+		})
+	}
 }
