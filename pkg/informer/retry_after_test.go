@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,7 +19,7 @@ func throttle(w http.ResponseWriter, seconds int) {
 func TestRetryAfterIsHonored(t *testing.T) {
 	for kind, want := range map[requestKind]time.Duration{
 		listRequest: 32 * time.Second, watchRequest: 32 * time.Second, probeRequest: 32 * time.Second,
-		metadataListRequest: checkInterval * 5 / 6, // a check gives up until its next turn
+		metadataListRequest: checkInterval * 5 / 6, // a periodic check gives up until its next turn
 	} {
 		runInBubble(t, string(kind), func(t *testing.T) {
 			server := newFakeServer(t, always(widgetList(10)))
@@ -128,4 +129,99 @@ func TestOverloadGetsAtMostTwiceTheRequestsOfClientGo(t *testing.T) {
 			}
 		}
 	}
+}
+
+// After a restore of etcd, all clients relist at once, so a 429 is likely.
+func TestOne429DoesNotHideARestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		restored := widgetList(5, widget("a", "u", 4, validSpec))
+		server := newFakeServer(t, firstThen(widgetList(10, widget("a", "u", 9, validSpec)), restored))
+		i := startWidgetInformer(t, server.config(), Options{})
+		server.send(event("MODIFIED", widget("a", "u", 11, validSpec)))
+		var hasThrottled atomic.Bool
+		server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+			switch {
+			case kindOf(r) == probeRequest:
+				fmt.Fprint(w, restored)
+			case kindOf(r) == metadataListRequest && !hasThrottled.Swap(true):
+				throttle(w, 1)
+			default:
+				return false
+			}
+			return true
+		})
+
+		start := time.Now()
+		for i.mustGet("a").ResourceVersion != "4" && i.Status().Err == nil && time.Since(start) < time.Hour {
+			advance(time.Second)
+		}
+
+		t.Log("the cache was wrong and healthy for", time.Since(start))
+		if got := time.Since(start); got > 20*time.Second {
+			t.Errorf("got a wrong cache without a report for %v, want at most 20s", got)
+		}
+	})
+}
+
+// While the watch misses events, only the checks keep the cache current.
+func TestOne429DoesNotEndTheChecksAfterAMissedEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var version atomic.Int32
+		version.Store(10)
+		server := newFakeServer(t, func(int) string {
+			v := int(version.Load())
+			return widgetList(v, widget("a", "u", v, "{}"))
+		})
+		i := startWidgetInformer(t, server.config(), Options{})
+		version.Add(1)
+		advance(checkInterval*11/10 + checkDuration)
+		i.wantObject("a", "version 11")
+
+		var hasThrottled atomic.Bool
+		server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+			if kindOf(r) != metadataListRequest || hasThrottled.Swap(true) {
+				return false
+			}
+			throttle(w, 1)
+			return true
+		})
+		version.Add(1)
+
+		var wrong, unreported time.Duration
+		for ; i.describe("a") != "version 12" && wrong < time.Hour; wrong += time.Second {
+			if i.Status().Err == nil {
+				unreported += time.Second
+			}
+			advance(time.Second)
+		}
+		if limit := 20*time.Second + checkDuration; wrong > limit || unreported > 0 {
+			t.Errorf("got a wrong cache for %v, unreported for %v, want at most %v and 0s", wrong, unreported, limit)
+		}
+	})
+}
+
+// An API server responds with 429 while it shuts down, and again until its watch cache is ready.
+func TestRefusedConnectionsDoNotCountAsThrottledTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(t, always(widgetList(10)))
+		startWidgetInformer(t, server.config(), Options{})
+		var watches atomic.Int32
+		server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+			if kindOf(r) != watchRequest || watches.Add(1) > 3 {
+				return false
+			}
+			throttle(w, 1)
+			return true
+		})
+		server.send(bookmark(10), endOfWatch)
+		refuse := func() error { return errConnectionRefused }
+		server.network.failDial.Store(&refuse)
+		server.server.CloseClientConnections()
+		advance(20 * time.Second)
+		server.network.failDial.Store(nil)
+
+		advance(3 * time.Minute)
+
+		server.wantRequests(listRequest, 1)
+	})
 }
