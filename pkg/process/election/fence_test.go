@@ -120,10 +120,37 @@ func TestFenceRejectsWritesBeforeTheReleaseIsSent(t *testing.T) {
 	})
 }
 
+// The API server can store a canceled renewal between the GET and the PUT of the release.
+func TestReleaseIsRepeatedAfterAConflict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := testapi.NewServer()
+		var conflicts atomic.Bool
+		running := newFencedElector(t, roundtrip.Func(func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodPut && conflicts.Swap(false) {
+				return testapi.Failure(http.StatusConflict, metav1.StatusReasonConflict)
+			}
+			return server.RoundTrip(r)
+		})).start()
+
+		conflicts.Store(true)
+		running.Cancel()
+		<-running.Done
+
+		if got := testapi.LeaseHolder(server); got != "" || conflicts.Load() {
+			t.Errorf("got the holder %q, want a conflict and then a released Lease", got)
+		}
+	})
+}
+
 func TestFenceKeepsASecondRunFromAcquiringTheLease(t *testing.T) {
 	for name, end := range map[string]func(*testapi.Process, *testapi.Server){
 		"after a release": func(p *testapi.Process, _ *testapi.Server) { p.Cancel() },
 		"after a loss":    func(_ *testapi.Process, server *testapi.Server) { server.Reject(testapi.IsForLeases) },
+		"after a failed release": func(p *testapi.Process, server *testapi.Server) {
+			var requests atomic.Int32
+			server.Reject(func(testapi.Request) bool { return requests.Add(1) > 1 }) // the GET succeeds
+			p.Cancel()
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
