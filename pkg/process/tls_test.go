@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto"
 	"crypto/tls"
+	"errors"
 	"io"
 	"log"
 	"net"
@@ -150,4 +151,57 @@ func TestErrorLogLimitsOnlyFailedHandshakes(t *testing.T) {
 			t.Errorf("got %d bytes, want three short lines about handshakes, and the panic:\n%.3000s", len(got), got)
 		}
 	})
+}
+
+// newMetricsServer returns a server with the TLS configuration of the metrics. The caller must start it.
+func newMetricsServer(ctx context.Context, t *testing.T) *httptest.Server {
+	pair, dir := newKeyPair("server"), t.TempDir()
+	writeFiles(t, dir, map[string][]byte{"tls.crt": pair.certificate, "tls.key": pair.key})
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.TLS, server.Config.ErrorLog = must((&Options{MetricsCertDir: dir}).MetricsTLSConfig()), newErrorLog(klog.FromContext(ctx))
+	t.Cleanup(server.Close)
+	return server
+}
+
+func TestTLS12WorksOnlyWithoutCBC(t *testing.T) {
+	server := newMetricsServer(t.Context(), t)
+	server.StartTLS()
+
+	var accepted []string
+	for _, suite := range append(tls.CipherSuites(), tls.InsecureCipherSuites()...) {
+		config := &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite.ID}}
+		if connection, err := tls.Dial("tcp", server.Listener.Addr().String(), config); err == nil {
+			connection.Close()
+			accepted = append(accepted, suite.Name)
+		}
+	}
+
+	if len(accepted) != 3 || strings.Contains(strings.Join(accepted, " "), "CBC") {
+		t.Errorf("got the suites %q, want three for an ECDSA key, and none with CBC", accepted)
+	}
+}
+
+func TestTCPHealthChecksDoNotHideAFailedScrape(t *testing.T) {
+	ctx, logged := testapi.WithLog(t.Context())
+	server, closed := newMetricsServer(ctx, t), make(chan struct{})
+	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateClosed {
+			closed <- struct{}{}
+		}
+	}
+	server.StartTLS()
+	for _, linger := range []int{-1, 0} { // with 0, Close resets the connection
+		check := must(net.Dial("tcp", server.Listener.Addr().String())).(*net.TCPConn)
+		testapi.CheckError(t, "the health check", errors.Join(check.SetLinger(linger), check.Close()), "")
+		<-closed
+	}
+
+	connection := must(net.Dial("tcp", server.Listener.Addr().String()))
+	defer connection.Close()
+	testapi.CheckError(t, "the scrape", tls.Client(connection, &tls.Config{ServerName: "other"}).Handshake(), "certificate")
+	<-closed
+
+	if got := logged(); !strings.Contains(got, "bad certificate") {
+		t.Errorf("got this log, want the error of the scrape:\n%s", got)
+	}
 }
