@@ -51,6 +51,8 @@ scrape_configs:
 		"Stale resources":            `watched_namespace:team-b\] 1`,
 		"Shards without a leader":    `^map\[controller:webapp object_shard:green\] 1$`,
 		"Requests by status code":    `code:403`,
+
+		"Silent watches and forced relists in the last hour": `resource:webapps`,
 	}
 	var dashboard struct {
 		Panels []struct {

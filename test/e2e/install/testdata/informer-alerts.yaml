@@ -83,6 +83,7 @@ tests:
     eval_time: 50m
     exp_samples:
     - {labels: '{alertname="SteadwatchInformerStale", severity="critical"}', value: 1}
+    - {labels: '{alertname="SteadwatchWatchesUnreliable", severity="warning"}', value: 1}
     - {labels: '{alertname="SteadwatchHandlerFailing", severity="warning", resource="pods"}', value: 1}
 
 - name: the operator is gone, which only the manager's rules mind
