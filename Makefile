@@ -75,7 +75,7 @@ fuzz: ## fuzz the informer's decoders, each for FUZZTIME (default 7m)
 	for target in FuzzList FuzzWatch FuzzProtobuf; do \
 		go test ./pkg/informer -run '^$$' -fuzz $$target -fuzztime $(or $(FUZZTIME),7m) || exit; \
 	done
-	go test ./pkg/informer/internal/wire -run '^$$' -fuzz FuzzMask -fuzzminimizetime 10x -fuzztime $(or $(FUZZTIME),7m)
+	go test ./pkg/internal/wire -run '^$$' -fuzz FuzzMask -fuzzminimizetime 10x -fuzztime $(or $(FUZZTIME),7m)
 
 .PHONY: verify
 verify: ## run the static checks; CHECKS selects from: lint macos logs comments imports layers tidy versions codegen manifests

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	examplev1 "example.com/platform/apis/example/v1"
-	"github.com/steadwatch/steadwatch/pkg/informer/crdtest"
+	"github.com/steadwatch/steadwatch/pkg/testing/crdtest"
 )
 
 func TestCRDsAdmitOnlyWhatDecodes(t *testing.T) {

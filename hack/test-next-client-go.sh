@@ -21,5 +21,5 @@ go mod tidy
 
 # Leave out the two controllers. They import pkg/generated, which compiles with only one version of
 # client-go.
-mapfile -t packages < <(go list ./pkg/{informer,canary,controller,process,manager,testing}/... | grep -vE '/(webapp|applicationroute)$')
+mapfile -t packages < <(go list ./pkg/{internal,informer,canary,controller,process,manager,testing}/... | grep -vE '/(webapp|applicationroute)$')
 hack/goenv.sh go test -tags nextclientgo -count=1 -vet=off -timeout 30m -p 4 -parallel 8 "${packages[@]}" "$@"

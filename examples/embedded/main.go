@@ -38,7 +38,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	informermetrics "github.com/steadwatch/steadwatch/pkg/informer/metrics"
+	"github.com/steadwatch/steadwatch/pkg/informer/informermetrics"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/process"
 	"github.com/steadwatch/steadwatch/pkg/process/election"
@@ -91,7 +91,7 @@ func run(ctx context.Context) error {
 
 	// Part 2: the queue and its metrics.
 	config.Wrap(controller.RecordWrites) // lets the queue detect hot loops
-	queueMetrics := metrics.NewQueue("foo")
+	queueMetrics := metrics.NewQueueRecorder("foo")
 	queue := controller.NewQueue("foo", queueMetrics.Instrument(controller.Options{}))
 	registry.MustRegister(queueMetrics.Collector(queue))
 

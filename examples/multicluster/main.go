@@ -193,7 +193,7 @@ func (c *copier) setUp(scope *shared.Scope, queue *controller.Queue) (manager.Co
 	c.sources = shared.Namespaced[*corev1.ConfigMap](scope, resource, options)
 	c.copies = shared.Namespaced[*corev1.ConfigMap](scope.In(c.cluster), resource, shared.Options{LabelSelector: copyLabel})
 	c.sources.AddEventHandler(queue.EnqueueSelf())
-	c.copies.AddEventHandler(queue.Enqueue(func(o metav1.Object) []cache.ObjectName {
+	c.copies.AddEventHandler(queue.EnqueueMapped(func(o metav1.Object) []cache.ObjectName {
 		return []cache.ObjectName{{Namespace: fleetNamespace, Name: o.GetName()}}
 	}))
 	return manager.Controller{Primary: c.sources, Reconcile: c.reconcile}, nil

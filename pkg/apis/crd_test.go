@@ -11,7 +11,7 @@ import (
 
 	networking "github.com/steadwatch/steadwatch/pkg/apis/networking/v1alpha1"
 	platform "github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
-	"github.com/steadwatch/steadwatch/pkg/informer/crdtest"
+	"github.com/steadwatch/steadwatch/pkg/testing/crdtest"
 )
 
 const (

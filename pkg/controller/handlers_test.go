@@ -97,7 +97,7 @@ func TestInitialListPutsObjectsFirstThatChangedWhileNoControllerRan(t *testing.T
 			}
 
 			own.EnqueueSelf().OnAdd(o, true)
-			other.Enqueue(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Name: "owner"}} }).OnAdd(o, true)
+			other.EnqueueMapped(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Name: "owner"}} }).OnAdd(o, true)
 
 			if got := enqueued(own); got != test.want {
 				t.Errorf("enqueued %q, want %q", got, test.want)
@@ -216,7 +216,7 @@ func TestEnqueueOwnerFollowsTheControllerReference(t *testing.T) {
 
 func TestEnqueueKeepsTheUpdateThatFixesAPanickingObject(t *testing.T) {
 	q := newQueue(t, Options{})
-	handler := q.Enqueue(func(o metav1.Object) []cache.ObjectName {
+	handler := q.EnqueueMapped(func(o metav1.Object) []cache.ObjectName {
 		return []cache.ObjectName{{Name: o.GetFinalizers()[0]}} // panics for the old version
 	})
 

@@ -33,7 +33,7 @@ func (s stepper) run(t *testing.T, o Options) (took time.Duration, wasSuspected 
 		o.OnReconcile = func(o Outcome) { suspected.CompareAndSwap(false, o.Loop != nil) }
 		c, q, finished := newCluster(t), newQueue(t, o), make(chan struct{}, s.keys)
 		c.setLag(s.lag)
-		c.watch(q.Enqueue(ownerByName))
+		c.watch(q.EnqueueMapped(ownerByName))
 		run(t, q, func(ctx context.Context, key cache.ObjectName) (Result, error) {
 			if step, _ := strconv.Atoi(c.get(key.Name+s.child, "step")); step < s.steps {
 				time.Sleep(s.takes)
@@ -151,7 +151,7 @@ func TestPollersWithABacklogAreNeverSuspected(t *testing.T) {
 		}})
 		var probeTime atomic.Int64
 		c.setLag(requestTime)
-		c.watch(q.Enqueue(ownerByName))
+		c.watch(q.EnqueueMapped(ownerByName))
 		run(t, q, func(ctx context.Context, key cache.ObjectName) (Result, error) {
 			return poll(ctx, c, key.Name, 5*time.Second, func() { time.Sleep(time.Duration(probeTime.Load())) }), nil
 		})

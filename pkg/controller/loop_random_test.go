@@ -141,7 +141,7 @@ func runHealthyControllers(t *testing.T, seed uint64, options Options) (endState
 		var suspected atomic.Bool
 		options.OnReconcile = func(o Outcome) { suspected.CompareAndSwap(false, o.Loop != nil) }
 		c, q := newCluster(t), newQueue(t, options)
-		c.watch(q.Enqueue(ownerByName))
+		c.watch(q.EnqueueMapped(ownerByName))
 		run(t, q, func(ctx context.Context, key cache.ObjectName) (Result, error) {
 			return objects[key.Name].reconcile(ctx, c, time.Duration(slowdown.Load())), nil
 		})
@@ -227,7 +227,7 @@ func runRandomLoops(t *testing.T, seed uint64) {
 	}})
 	// The reference queue returns the key before the Queue receives the event, so the reconcile for
 	// that event always starts later.
-	c.watch(q.Enqueue(func(o metav1.Object) []cache.ObjectName {
+	c.watch(q.EnqueueMapped(func(o metav1.Object) []cache.ObjectName {
 		reference.Add(o.GetName())
 		name, _ := reference.Get()
 		defer reference.Done(name)

@@ -122,7 +122,7 @@ func benchmarkEvent(b *testing.B, codec runtime.Codec, before, after runtime.Obj
 	}
 	service := []cache.ObjectName{key("prod", "payments")}
 	ours := newQueue(b, Options{})
-	measure("ours", ours, ours.Enqueue(func(metav1.Object) []cache.ObjectName { return service }))
+	measure("ours", ours, ours.EnqueueMapped(func(metav1.Object) []cache.ObjectName { return service }))
 
 	b.Run("EnqueueSelf", func(b *testing.B) { // It drops the Pod's update, which changes only the status.
 		handler := newQueue(b, Options{}).EnqueueSelf()

@@ -96,7 +96,9 @@ func (o comparedObject) GetManagedFields() []metav1.ManagedFieldsEntry {
 
 func TestEventIsDescribedOnceAndOnlyIfItsTriggerIsKept(t *testing.T) {
 	var count int
-	h := newQueue(t, Options{}).Enqueue(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{key("n", "a"), key("n", "b")} })
+	h := newQueue(t, Options{}).EnqueueMapped(func(metav1.Object) []cache.ObjectName {
+		return []cache.ObjectName{key("n", "a"), key("n", "b")}
+	})
 
 	for range 100 {
 		h.OnAdd(comparedObject{versionOfWeb(1), &count}, false)

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/informer/internal/testapi"
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // The cache syncs although one Deployment is undecodable, and a generated lister says what is wrong.

@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
+	"github.com/steadwatch/steadwatch/pkg/internal/wire"
 )
 
 // alwaysKept lists the fields that an informer decodes in addition to Options.Fields. These are all

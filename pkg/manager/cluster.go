@@ -19,7 +19,7 @@ import (
 func newFactory(config *rest.Config, options *Options, e *election.Election, o shared.FactoryOptions) *shared.Factory {
 	config.Wrap(controller.RecordWrites)
 	config.Wrap(e.RejectNonLeaderWrites)
-	o.ShardLabelSelector = options.ShardSelector()
+	o.ShardLabelSelector = options.ShardLabelSelector()
 	o.IdleTimeout = options.WatchIdleTimeout
 	o.MaxResponseBytes = options.MaxResponseBytes
 	o.IsLeader = e.IsLeader
@@ -44,7 +44,7 @@ type cluster struct {
 	stop context.CancelFunc // cancels registration.ctx
 
 	factory  *shared.Factory
-	requests *metrics.Requests
+	requests *metrics.RequestRecorder
 	dialer   *dialer.Dialer // tracks the open connections to the cluster
 
 	// shutdownErr is the result of shutting down the factory. It is set before the stopped channel
@@ -57,7 +57,7 @@ type cluster struct {
 // are built from config.
 func newCluster(ctx context.Context, name string, config *rest.Config) *cluster {
 	ctx, stop := context.WithCancel(ctx)
-	c := &cluster{registration: newRegistration(ctx, name), stop: stop, requests: metrics.NewRequests(name)}
+	c := &cluster{registration: newRegistration(ctx, name), stop: stop, requests: metrics.NewRequestRecorder(name)}
 	c.dialer = dialer.Install(config)
 	config.Wrap(c.requests.Instrument)
 	return c

@@ -24,9 +24,9 @@ const allShards = "*"
 
 func isNamedShard(shard string) bool { return shard != "" && shard != allShards }
 
-// ShardSelector returns the label selector that matches the objects of this process's shard. Use it
-// as shared.FactoryOptions.ShardLabelSelector.
-func (o *Options) ShardSelector() string {
+// ShardLabelSelector returns the label selector that matches the objects of this process's shard.
+// Use it as shared.FactoryOptions.ShardLabelSelector.
+func (o *Options) ShardLabelSelector() string {
 	switch o.Shard {
 	case allShards:
 		return ""

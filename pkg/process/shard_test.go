@@ -26,7 +26,8 @@ func TestShardDecidesTheSelectorAndTheLease(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			o, requested := parseOptions(t, "--shard="+test.shard), shared.Options{LabelSelector: test.selector, Sharded: true}
-			scope := shared.NewFactory(&rest.Config{}, shared.FactoryOptions{ShardLabelSelector: o.ShardSelector()}).NewScope(t.Context())
+			factory := shared.NewFactory(&rest.Config{}, shared.FactoryOptions{ShardLabelSelector: o.ShardLabelSelector()})
+			scope := factory.NewScope(t.Context())
 			options := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, requested).Informers()[0].ListOptions()
 			if options.LabelSelector != test.wantSelector {
 				t.Errorf("got the selector %q, want %q", options.LabelSelector, test.wantSelector)

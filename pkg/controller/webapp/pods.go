@@ -15,8 +15,8 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/podstatus"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
+	"github.com/steadwatch/steadwatch/pkg/internal/podstatus"
 )
 
 // The controller does not watch pods, because a pod cache would be larger than all its other caches

@@ -14,7 +14,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
-	"github.com/steadwatch/steadwatch/pkg/informer/internal/testapi"
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // A generated factory syncs although one Deployment is undecodable. Only the call to Register is new.

@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/informer/internal/testapi"
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 var (

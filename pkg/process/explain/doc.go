@@ -27,7 +27,7 @@
 //     succeeds.
 //   - An object's pods are found by its status.selector, and only the first 500 pods are examined.
 //     Restarts and evictions in the last 10 minutes are shown, but do not change the verdict. The
-//     limits of package podstatus apply.
+//     limits of pkg/internal/podstatus apply.
 //   - To explain an object, the handler also queries the API server. These queries need permission
 //     to get the object, to list pods and to get the Leases of other shards. If a query fails, the
 //     response says so.

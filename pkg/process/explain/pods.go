@@ -10,8 +10,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/podstatus"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
+	"github.com/steadwatch/steadwatch/pkg/internal/podstatus"
 )
 
 // queryPods looks for problems in the pods that the status.selector of the object live selects. v

@@ -25,13 +25,13 @@ type Target struct {
 	// Resource is the primary resource, which the keys in Queue refer to. Leave it empty if the
 	// keys refer to something outside Kubernetes.
 	Resource schema.GroupVersionResource
-	// Cluster is the Factory of the cluster that contains the primary objects. If it is nil, the
+	// Factory is the Factory of the cluster that contains the primary objects. If it is nil, the
 	// objects are in the cluster of the config that was passed to [NewHandler].
-	Cluster *shared.Factory
+	Factory *shared.Factory
 	// Queue is the controller's work queue.
 	Queue *controller.Queue
 	// Informers lists the informers that the controller needs in order to reconcile. The Handler
-	// reads a primary object from the first informer that matches Resource, Cluster and the
+	// reads a primary object from the first informer that matches Resource, Factory and the
 	// object's namespace.
 	Informers []*informer.Informer
 	// ShardLease returns the namespace and name of a shard's leader election Lease. The shard "" is
@@ -97,7 +97,7 @@ func newControllerView(c Target, p process) *controllerView {
 		if v.cluster() == "" {
 			return p.clients, nil
 		}
-		return newClients(c.Cluster.ClientConfig())
+		return newClients(c.Factory.ClientConfig())
 	})
 	return v
 }
@@ -133,10 +133,10 @@ func (v *controllerView) name() string {
 // cluster returns the name of the cluster that contains the controller's objects, or "" for the
 // local cluster.
 func (v *controllerView) cluster() string {
-	if v.Cluster == nil {
+	if v.Factory == nil {
 		return ""
 	}
-	return v.Cluster.Cluster()
+	return v.Factory.Cluster()
 }
 
 // primaryInformer returns the informer that caches the controller's primary objects in the given

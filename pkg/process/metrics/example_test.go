@@ -12,8 +12,8 @@ import (
 )
 
 // This example records the metrics of a queue, and prints one of them.
-func ExampleNewQueue() {
-	queueMetrics := metrics.NewQueue("webapp")
+func ExampleNewQueueRecorder() {
+	queueMetrics := metrics.NewQueueRecorder("webapp")
 	queue := controller.NewQueue("webapp", queueMetrics.Instrument(controller.Options{}))
 	defer queue.ShutDown()
 	registry := prometheus.NewRegistry()

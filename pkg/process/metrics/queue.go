@@ -9,9 +9,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
-// Queue records the metrics of one controller.Queue: client-go's workqueue metrics, and the
+// QueueRecorder records the metrics of one controller.Queue: client-go's workqueue metrics, and the
 // duration of each reconcile and of each wait for a worker. It is safe for concurrent use.
-type Queue struct {
+type QueueRecorder struct {
 	// Each queue uses a separate registry, so that its series disappear together with its
 	// collector.
 	registry *prometheus.Registry
@@ -20,12 +20,12 @@ type Queue struct {
 	queueDuration     *prometheus.HistogramVec
 }
 
-// NewQueue returns the metrics for the queue with the given name. The name is the value of their
-// "controller" label.
-func NewQueue(name string) *Queue {
+// NewQueueRecorder returns a QueueRecorder for the queue with the given name. The name is the value
+// of the "controller" label.
+func NewQueueRecorder(name string) *QueueRecorder {
 	registry := prometheus.NewRegistry()
 	factory, labels := promauto.With(registry), prometheus.Labels{"controller": name}
-	return &Queue{
+	return &QueueRecorder{
 		registry: registry,
 		reconcileDuration: factory.NewHistogramVec(prometheus.HistogramOpts{
 			Name:        "steadwatch_reconcile_duration_seconds",
@@ -44,7 +44,7 @@ func NewQueue(name string) *Queue {
 // Instrument returns a copy of o that makes a queue record its metrics in m. Pass the result to
 // controller.NewQueue, and use it for only one queue. If o.MetricsProvider is set, it is kept. If
 // o.OnReconcile is set, it is still called.
-func (m *Queue) Instrument(o controller.Options) controller.Options {
+func (m *QueueRecorder) Instrument(o controller.Options) controller.Options {
 	if o.MetricsProvider == nil {
 		o.MetricsProvider = workqueueProvider{promauto.With(m.registry)}
 	}
@@ -59,7 +59,7 @@ func (m *Queue) Instrument(o controller.Options) controller.Options {
 }
 
 // recordReconcile records how long a reconcile took and how long its key waited in the queue.
-func (m *Queue) recordReconcile(outcome controller.Outcome) {
+func (m *QueueRecorder) recordReconcile(outcome controller.Outcome) {
 	m.reconcileDuration.WithLabelValues(outcome.Label()).Observe(outcome.Duration.Seconds())
 	m.queueDuration.WithLabelValues(outcome.Priority.String()).Observe(outcome.QueueDuration.Seconds())
 }
@@ -67,7 +67,7 @@ func (m *Queue) recordReconcile(outcome controller.Outcome) {
 // Collector returns a collector for the metrics that m has recorded, and for the state of the queue
 // at the time of a scrape: its failing and its waiting keys, and the time that its workers have
 // spent.
-func (m *Queue) Collector(queue *controller.Queue) prometheus.Collector {
+func (m *QueueRecorder) Collector(queue *controller.Queue) prometheus.Collector {
 	return uncheckedCollector(func(samples chan<- prometheus.Metric) {
 		m.registry.Collect(samples)
 		entries := queue.Entries()

@@ -26,7 +26,7 @@ func serve(t *testing.T, collectors ...prometheus.Collector) testapi.Endpoints {
 
 // runQueue runs an instrumented queue named webapp until the test ends.
 func runQueue(t *testing.T, o controller.Options, reconcile controller.ReconcileFunc) (*controller.Queue, testapi.Endpoints) {
-	m := NewQueue("webapp")
+	m := NewQueueRecorder("webapp")
 	queue := controller.NewQueue("webapp", m.Instrument(o))
 	testapi.Start(t.Context(), t, func(ctx context.Context) error { return queue.Run(ctx, reconcile) })
 	return queue, serve(t, m.Collector(queue))

@@ -10,23 +10,23 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Requests records the number and the duration of the API requests to one cluster. It uses the same
-// metric names as Kubernetes components. It is a prometheus.Collector, and is safe for concurrent
-// use.
-type Requests struct {
+// RequestRecorder records the number and the duration of the API requests to one cluster. It uses
+// the same metric names as Kubernetes components. It is a prometheus.Collector, and is safe for
+// concurrent use.
+type RequestRecorder struct {
 	total    *prometheus.CounterVec
 	duration *prometheus.HistogramVec
 }
 
-// NewRequests returns the request metrics for the cluster with the given name. Pass "" for the
+// NewRequestRecorder returns a RequestRecorder for the cluster with the given name. Pass "" for the
 // process's own cluster.
-func NewRequests(cluster string) *Requests {
+func NewRequestRecorder(cluster string) *RequestRecorder {
 	labels := prometheus.Labels{}
 	if cluster != "" {
 		// The host label is not enough, because two clusters can have the same host.
 		labels["watched_cluster"] = cluster
 	}
-	return &Requests{
+	return &RequestRecorder{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "rest_client_requests_total", Help: "Requests to the API server, by status code.", ConstLabels: labels,
 		}, []string{"code", "method", "host"}),
@@ -38,10 +38,10 @@ func NewRequests(cluster string) *Requests {
 
 // Describe sends no descriptors, which makes this an unchecked collector. The collector must be
 // unchecked because only the series of other clusters have the watched_cluster label.
-func (m *Requests) Describe(chan<- *prometheus.Desc) {}
+func (m *RequestRecorder) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends the current values of the request metrics to samples.
-func (m *Requests) Collect(samples chan<- prometheus.Metric) {
+func (m *RequestRecorder) Collect(samples chan<- prometheus.Metric) {
 	m.total.Collect(samples)
 	m.duration.Collect(samples)
 }
@@ -49,12 +49,12 @@ func (m *Requests) Collect(samples chan<- prometheus.Metric) {
 // Instrument wraps a transport so that its requests are recorded in m. Pass this method to
 // rest.Config.Wrap. client-go's own metrics hooks are not used, because they are global, and
 // setting them while any client is running is a data race.
-func (m *Requests) Instrument(next http.RoundTripper) http.RoundTripper {
+func (m *RequestRecorder) Instrument(next http.RoundTripper) http.RoundTripper {
 	return instrumentedTransport{metrics: m, next: next}
 }
 
 type instrumentedTransport struct {
-	metrics *Requests
+	metrics *RequestRecorder
 	next    http.RoundTripper
 }
 

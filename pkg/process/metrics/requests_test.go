@@ -9,7 +9,7 @@ import (
 
 func TestMetricsCountRequestsByStatusCode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		config, requests := testapi.Config(testapi.NewServer()), NewRequests("")
+		config, requests := testapi.Config(testapi.NewServer()), NewRequestRecorder("")
 		config.Wrap(requests.Instrument)
 		r := serve(t, requests)
 

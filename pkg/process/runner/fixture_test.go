@@ -24,7 +24,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/generated/clientset/versioned/scheme"
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	informermetrics "github.com/steadwatch/steadwatch/pkg/informer/metrics"
+	"github.com/steadwatch/steadwatch/pkg/informer/informermetrics"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 	"github.com/steadwatch/steadwatch/pkg/process"
@@ -137,7 +137,7 @@ func newReplica(t *testing.T, server http.RoundTripper, args ...string) *replica
 	config.Wrap(r.leader.RejectNonLeaderWrites)
 
 	r.factory = shared.NewFactory(config, shared.FactoryOptions{
-		Namespaces: o.Namespaces, ShardLabelSelector: o.ShardSelector(), Monitor: &r.monitor, IsLeader: r.leader.IsLeader,
+		Namespaces: o.Namespaces, ShardLabelSelector: o.ShardLabelSelector(), Monitor: &r.monitor, IsLeader: r.leader.IsLeader,
 	})
 	r.config = r.factory.ClientConfig()
 	r.events, err = process.NewEvents(r.config, o.Name)
@@ -170,7 +170,7 @@ func must(t testing.TB, err error) {
 // mustAdd adds a controller. Call it before start.
 func (r *replica) mustAdd(name string, o controller.Options, setup setupFunc) {
 	r.T.Helper()
-	scope, queueMetrics := r.factory.NewScope(context.Background()), metrics.NewQueue(name)
+	scope, queueMetrics := r.factory.NewScope(context.Background()), metrics.NewQueueRecorder(name)
 	queue := controller.NewQueue(name, queueMetrics.Instrument(r.options.QueueOptions(o)))
 	r.T.Cleanup(queue.ShutDown) // a standby never runs its queue
 	c, err := setup(scope, queue)

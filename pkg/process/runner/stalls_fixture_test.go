@@ -161,7 +161,7 @@ func (p *pipeline) setUp(s *shared.Scope, q *controller.Queue) (Controller, erro
 		Handler:    q.EnqueueSelf(),
 	})
 	configMaps := shared.Namespaced[*corev1.ConfigMap](s, corev1.SchemeGroupVersion.WithResource("configmaps"), shared.Options{})
-	configMaps.AddEventHandler(q.Enqueue(func(o metav1.Object) []cache.ObjectName {
+	configMaps.AddEventHandler(q.EnqueueMapped(func(o metav1.Object) []cache.ObjectName {
 		if !p.passes("mapping", o.GetNamespace()) {
 			return nil
 		}

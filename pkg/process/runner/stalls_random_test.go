@@ -90,7 +90,7 @@ func (h *healthyRun) startReplica() *replica {
 				shared.Options{Optional: true})
 		}
 		if h.HasOneKey {
-			apps.AddEventHandler(q.Enqueue(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Name: "config"}} }))
+			apps.AddEventHandler(q.EnqueueMapped(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Name: "config"}} }))
 			return Controller{Reconcile: h.reconcile}, nil
 		}
 		apps.AddEventHandler(q.EnqueueSelf())

@@ -99,7 +99,7 @@ func TestLoopsBesideTheDeploymentController(t *testing.T) {
 		queue := controller.NewQueue(f.Namespace, controller.Options{})
 		factory := informers.NewSharedInformerFactoryWithOptions(kube, 0, informers.WithNamespace(f.Namespace))
 		self := func(o metav1.Object) []cache.ObjectName { return []cache.ObjectName{cache.MetaObjectToName(o)} }
-		_, err := factory.Apps().V1().Deployments().Informer().AddEventHandler(queue.Enqueue(self))
+		_, err := factory.Apps().V1().Deployments().Informer().AddEventHandler(queue.EnqueueMapped(self))
 		f.Must(err)
 		factory.Start(t.Context().Done())
 		go func() {

@@ -74,7 +74,7 @@ func startPlainControllerWith(f *e2e.Fixture, p plainConfig) *plainController {
 	if p.keys == nil {
 		p.keys = []string{"web"}
 	}
-	handler := c.queue.Enqueue(func(metav1.Object) (keys []cache.ObjectName) {
+	handler := c.queue.EnqueueMapped(func(metav1.Object) (keys []cache.ObjectName) {
 		for _, name := range p.keys {
 			keys = append(keys, cache.NewObjectName(f.Namespace, name))
 		}

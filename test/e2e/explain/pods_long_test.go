@@ -35,7 +35,7 @@ func (c podCause) podName() string { return c.Name + "-6c9bd55759-52kz6" }
 // rollout 20 seconds.
 func createAppsWithUnreadyPods(f *e2e.Fixture) (causes []podCause) {
 	f.Helper()
-	data, err := os.ReadFile("../../../pkg/controller/reconcile/podstatus/testdata/causes.yaml")
+	data, err := os.ReadFile("../../../pkg/internal/podstatus/testdata/causes.yaml")
 	f.Must(err)
 	f.Must(yaml.Unmarshal(data, &causes))
 	pods := f.Kube.CoreV1().Pods(f.Namespace)

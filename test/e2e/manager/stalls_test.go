@@ -50,7 +50,7 @@ func TestExplainNamesAStallInsideTheProcess(t *testing.T) {
 		},
 		"a hung mapping function": {
 			wire: func(i apps, queue *controller.Queue, hang func()) {
-				i.AddEventHandler(queue.Enqueue(func(metav1.Object) []cache.ObjectName { hang(); return nil }))
+				i.AddEventHandler(queue.EnqueueMapped(func(metav1.Object) []cache.ObjectName { hang(); return nil }))
 			},
 			want: []string{"broken: ", "mapping function has not returned", "where the function hangs"},
 		},

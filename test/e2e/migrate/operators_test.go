@@ -23,7 +23,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/adapter"
-	informermetrics "github.com/steadwatch/steadwatch/pkg/informer/metrics"
+	"github.com/steadwatch/steadwatch/pkg/informer/informermetrics"
 
 	api "example.com/platform/apis/example/v1"
 	"example.com/platform/generated/clientset/versioned"

@@ -141,7 +141,7 @@ func DependenciesNotFound(reason string, messages ...string) State {
 // Only an Invalid error or an error with a State method can supply its own reason. All other errors
 // map to fixed reasons, so that alerts can select them.
 func FromError(err error) State {
-	reason, message := string(apierrors.ReasonForError(err)), CauseFirst(err.Error())
+	reason, message := string(apierrors.ReasonForError(err)), untrusted.CauseFirst(err.Error())
 	switch {
 	case apierrors.IsInvalid(err) && validReason.MatchString(reason):
 		return Degraded(reason, message)
@@ -171,7 +171,7 @@ func FromError(err error) State {
 // message because the possible causes, such as a missing permission and a rejection by admission,
 // all have the same status code.
 func fromForbidden(original string) State {
-	message := CauseFirst(original)
+	message := untrusted.CauseFirst(original)
 	switch {
 	case strings.Contains(original, `is forbidden: User "`): // the controller lacks a permission
 		return Waiting("PermissionDenied", message)
@@ -182,15 +182,6 @@ func fromForbidden(original string) State {
 		return Degraded("Forbidden", message)
 	}
 }
-
-// rejectedObject matches the API server's message for an object that it rejects.
-var rejectedObject = regexp.MustCompile(`^(\S+ "\S+" is (?:forbidden|invalid)): (.*)`)
-
-// CauseFirst moves the cause to the front of an error message from the API server, so that the
-// cause stays visible in a truncated column. For example, `pods "web" is forbidden: CAUSE` becomes
-// `CAUSE (pods "web" is forbidden)`. Messages with "is invalid" are reordered in the same way, and
-// all other messages are returned unchanged. [FromError] calls CauseFirst.
-func CauseFirst(message string) string { return rejectedObject.ReplaceAllString(message, "$2 ($1)") }
 
 // validReason matches the strings that the API server accepts both as the reason of a condition and
 // as the reason of an Event.

@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
-	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
+	"github.com/steadwatch/steadwatch/pkg/internal/wire"
 )
 
 // pagingServer serves a list in pages. A continue token expires five minutes after the first page.

@@ -86,7 +86,7 @@ func TestMaskAgreesWithTrimming(t *testing.T) { testMaskAgreesWithTrimming(t, 1)
 // Random objects of every built-in kind are decoded with random paths, from each form in which the API server sends them.
 func testMaskAgreesWithTrimming(t *testing.T, rounds int) {
 	seed := cmp.Or(*seedFlag, rand.Int63())
-	t.Logf("to repeat: go test -tags long ./pkg/informer/internal/wire -run '^%s$' -seed %d", t.Name(), seed)
+	t.Logf("to repeat: go test -tags long ./pkg/internal/wire -run '^%s$' -seed %d", t.Name(), seed)
 	random := rand.New(rand.NewSource(seed))
 	filler := fuzzer.FuzzerFor(fuzzer.MergeFuzzerFuncs(metafuzzer.Funcs, validJSON), rand.NewSource(seed), scheme.Codecs).
 		NilChance(0.2).NumElements(1, 2)

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgo "sigs.k8s.io/json"
 
-	"github.com/steadwatch/steadwatch/pkg/informer/internal/testapi"
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 type Widget = testapi.Widget

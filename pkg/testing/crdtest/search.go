@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/kube-openapi/pkg/validation/spec"
 
-	"github.com/steadwatch/steadwatch/pkg/informer/internal/wire"
+	"github.com/steadwatch/steadwatch/pkg/internal/wire"
 )
 
 // search walks the schema of one CRD version and tries values in each field, to find values that

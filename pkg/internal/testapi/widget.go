@@ -1,5 +1,3 @@
-// Package testapi provides an API type and a fake server for the tests and examples of pkg/informer
-// and its subpackages.
 package testapi
 
 import (

@@ -1,8 +1,8 @@
-// Package metrics exports the status of informers as Prometheus metrics. If you use package
-// manager, it registers these metrics for you. Otherwise, register them as follows:
+// Package informermetrics exports the status of informers as Prometheus metrics. If you use
+// package manager, it registers these metrics for you. Otherwise, register them as follows:
 //
 //	monitor := &informer.Monitor{} // pass it to each informer as Options.Monitor
-//	prometheus.MustRegister(metrics.NewCollector(monitor))
+//	prometheus.MustRegister(informermetrics.NewCollector(monitor))
 //
 // docs/guides/migrate.md lists the metrics, and manifests/monitoring/informers contains alerts for
 // them. To use a different metrics library, call Monitor.Informers and export the result of
@@ -14,7 +14,7 @@
 //   - When an informer stops, its time series disappear, including its counters.
 //   - If two collectors in one registry report informers for the same resource and namespace, every
 //     scrape fails. To avoid this, use the same Monitor for all informers in a process.
-package metrics
+package informermetrics
 
 import (
 	"fmt"

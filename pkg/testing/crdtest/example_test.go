@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/steadwatch/steadwatch/pkg/informer/crdtest"
+	"github.com/steadwatch/steadwatch/pkg/testing/crdtest"
 )
 
 type Backup struct {
