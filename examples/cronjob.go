@@ -33,7 +33,7 @@ type cronJobController struct {
 
 func (c clients) setUpCronJob(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 	crons := shared.Namespaced[*api.CronJob](scope, cronJobResource, shared.Options{Sharded: true})
-	crons.AddEventHandler(queue.EnqueueSelf())
+	crons.AddEventHandler(queue.EnqueueSelf().IgnoreStatusUpdates())
 	owner := child.NewOwner(crons, "CronJob", queue, c.events, name)
 	options := child.Options{Informer: shared.Options{LabelSelector: api.SlotLabel}}
 	r := cronJobController{

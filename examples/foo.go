@@ -34,7 +34,7 @@ type fooController struct {
 // keys to queue. It returns the Foo informer and the reconcile function.
 func (c clients) setUpFoo(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 	foos := shared.Namespaced[*api.Foo](scope, fooResource, shared.Options{Sharded: true})
-	foos.AddEventHandler(queue.EnqueueSelf())
+	foos.AddEventHandler(queue.EnqueueSelf().IgnoreStatusUpdates())
 	owner := child.NewOwner(foos, "Foo", queue, c.events, name)
 	r := fooController{
 		clients:     c,

@@ -41,7 +41,7 @@ type tenantController struct {
 
 func (c clients) setUpTenant(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 	tenants := shared.ClusterWide[*api.Tenant](scope, tenantResource, shared.Options{Sharded: true})
-	tenants.AddEventHandler(queue.EnqueueSelf())
+	tenants.AddEventHandler(queue.EnqueueSelf().IgnoreStatusUpdates())
 	owner := child.NewOwner(tenants, "Tenant", queue, c.events, name)
 	r := tenantController{
 		clients: c,

@@ -93,7 +93,7 @@ type definitionController struct {
 
 func (c *definitionController) setUp(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 	c.definitions = shared.ClusterWide[*unstructured.Unstructured](scope, definitionResource, shared.Options{})
-	c.definitions.AddEventHandler(queue.EnqueueSelf())
+	c.definitions.AddEventHandler(queue.EnqueueSelf().IgnoreStatusUpdates())
 	return manager.Controller{Primary: c.definitions, Reconcile: c.reconcile}, nil
 }
 

@@ -24,7 +24,7 @@ func webAt(version int) *corev1.ConfigMap {
 func TestStreamOfBatchedEventsIsReconciledOncePerPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, start := newQueue(t, Options{}), time.Now()
-		h, _ := q.EnqueueSelf().Batch(batchPeriod, nil)
+		h := q.EnqueueSelf().Batch(batchPeriod, nil)
 		run(t, q, func(context.Context, cache.ObjectName) (Result, error) {
 			time.Sleep(1500 * time.Millisecond) // some events arrive during a reconcile
 			return Result{}, nil
@@ -58,7 +58,7 @@ func TestOtherEventEndsTheBatch(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			q := newQueue(t, Options{})
-			h, _ := q.EnqueueSelf().Batch(batchPeriod, func(_, after metav1.Object) bool { return after.GetResourceVersion() == "2" })
+			h := q.EnqueueSelf().Batch(batchPeriod, func(_, after metav1.Object) bool { return after.GetResourceVersion() == "2" })
 			run(t, q, returning(nil))
 			h.OnUpdate(webAt(1), webAt(2))
 			advance(time.Second)
@@ -79,7 +79,11 @@ func TestOtherEventEndsTheBatch(t *testing.T) {
 }
 
 func TestBatchRejectsALongPeriod(t *testing.T) {
-	if _, err := newQueue(t, Options{}).EnqueueSelf().Batch(time.Hour, nil); err == nil || !strings.Contains(err.Error(), "the period is") {
+	q := newQueue(t, Options{})
+
+	q.EnqueueSelf().Batch(time.Hour, nil)
+
+	if err := q.Validate(); err == nil || !strings.Contains(err.Error(), "is 1h0m0s: want 0 to 5m0s") {
 		t.Errorf("got the error %v, want one that names the period", err)
 	}
 }

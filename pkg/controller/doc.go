@@ -3,7 +3,7 @@
 // [Queue.Run]:
 //
 //	queue := controller.NewQueue("webapp", controller.Options{})
-//	webApps.AddEventHandler(queue.EnqueueSelf())
+//	webApps.AddEventHandler(queue.EnqueueSelf().IgnoreStatusUpdates())
 //	deployments.AddEventHandler(queue.EnqueueOwner(kind, webApps.GetIndexer()))
 //	err := queue.Run(ctx, reconcile)
 //

@@ -41,7 +41,17 @@ func setOwner(kind schema.GroupVersionKind, name string) func(*metav1.ObjectMeta
 	}
 }
 
-func TestEnqueueSelfIgnoresOnlyStatusUpdates(t *testing.T) {
+func TestEnqueueSelfPassesAStatusUpdate(t *testing.T) {
+	q := newQueue(t, Options{})
+
+	sendUpdate(q.EnqueueSelf(), func(*metav1.ObjectMeta) {})
+
+	if got, want := enqueued(q), "a/web Normal"; got != want {
+		t.Errorf("enqueued %q, want %q", got, want)
+	}
+}
+
+func TestIgnoreStatusUpdatesDropsOnlyStatusUpdates(t *testing.T) {
 	tests := []struct {
 		name   string
 		change func(*metav1.ObjectMeta)
@@ -60,7 +70,7 @@ func TestEnqueueSelfIgnoresOnlyStatusUpdates(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			q := newQueue(t, Options{})
 
-			sendUpdate(q.EnqueueSelf(), test.change)
+			sendUpdate(q.EnqueueSelf().IgnoreStatusUpdates(), test.change)
 
 			if got := enqueued(q); got != test.want {
 				t.Errorf("enqueued %q, want %q", got, test.want)
@@ -139,7 +149,7 @@ func TestFilterDropsOnlyUpdates(t *testing.T) {
 }
 
 // For some kinds, the API server never increments the generation, even if the spec changes.
-func TestEnqueueSelfDoesNotRelyOnTheGeneration(t *testing.T) {
+func TestIgnoreStatusUpdatesDoesNotRelyOnTheGeneration(t *testing.T) {
 	type fields = map[string]any
 	untyped := func(content fields) metav1.Object { return &unstructured.Unstructured{Object: content} }
 	type private struct {
@@ -176,7 +186,7 @@ func TestEnqueueSelfDoesNotRelyOnTheGeneration(t *testing.T) {
 				o.SetResourceVersion(version)
 			}
 
-			q.EnqueueSelf().OnUpdate(test.before, test.after)
+			q.EnqueueSelf().IgnoreStatusUpdates().OnUpdate(test.before, test.after)
 
 			if got := enqueued(q); got != test.want {
 				t.Errorf("enqueued %q, want %q", got, test.want)

@@ -44,7 +44,7 @@ const (
 
 // restorePacer delays the reconciles that restore a Ready condition, because the other writer might
 // remove the condition again at once. The loop detector cannot find such a loop, since it does not
-// see the status updates that EnqueueSelf ignores. A restorePacer is safe for concurrent use.
+// see the status updates that the handler ignores. A restorePacer is safe for concurrent use.
 type restorePacer struct {
 	mu     sync.Mutex
 	latest time.Time // when the most recently scheduled reconcile is due

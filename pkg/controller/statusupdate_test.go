@@ -26,7 +26,7 @@ func TestReadyIsRestoredAtABoundedRate(t *testing.T) {
 	for _, objects := range []int{1, 5, 100, 1000} {
 		synctest.Test(t, func(t *testing.T) {
 			q := newQueue(t, Options{})
-			handler := q.EnqueueSelf()
+			handler := q.EnqueueSelf().IgnoreStatusUpdates()
 			var mu sync.Mutex
 			var reconciles int
 			var longestWait time.Duration

@@ -125,7 +125,7 @@ func benchmarkEvent(b *testing.B, codec runtime.Codec, before, after runtime.Obj
 	measure("ours", ours, ours.EnqueueMapped(func(metav1.Object) []cache.ObjectName { return service }))
 
 	b.Run("EnqueueSelf", func(b *testing.B) { // It drops the Pod's update, which changes only the status.
-		handler := newQueue(b, Options{}).EnqueueSelf()
+		handler := newQueue(b, Options{}).EnqueueSelf().IgnoreStatusUpdates()
 		for b.Loop() {
 			handler.OnUpdate(before, after)
 		}

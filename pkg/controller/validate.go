@@ -12,9 +12,10 @@ import (
 const needsDefaultOrder = "applies only to the default order: unset it, or use neither Options.Order nor --queue-fifo"
 
 // Validate returns an error if a number of workers or the timeout is negative, if an option
-// conflicts with Options.Order, or if EnqueueByIndex was given an index that does not exist. Run
-// calls Validate. If you run your own worker loop, call Validate before you start it. Handlers that
-// are created after a successful call are not checked.
+// conflicts with Options.Order, if EventHandler.Batch was given an invalid period, or if
+// EnqueueByIndex was given an index that does not exist. Run calls Validate. If you run your own
+// worker loop, call Validate before you start it. The indexes of handlers that are created after a
+// successful call are not checked.
 func (q *Queue) Validate() error {
 	switch o := q.options; {
 	case o.Workers < 0:
@@ -25,6 +26,9 @@ func (q *Queue) Validate() error {
 	case o.ReconcileTimeout < 0:
 		return fmt.Errorf("controller %s: Options.ReconcileTimeout is %v: want more than 0, or 0 for the default",
 			q.name, o.ReconcileTimeout)
+	case q.invalidBatchPeriod.Load() != nil:
+		return fmt.Errorf("controller %s: the period of Batch or child.Options.BatchPeriod is %v: want 0 to %v",
+			q.name, q.invalidBatchPeriod.Load(), maxBatchPeriod)
 	case q.hasUsedOrder:
 		return fmt.Errorf("controller %s: Options.Order is not empty: create a new one for each queue", q.name)
 	case o.Order != nil && len(o.Shares) > 0:

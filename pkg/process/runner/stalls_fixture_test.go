@@ -158,7 +158,7 @@ func (p *pipeline) setUp(s *shared.Scope, q *controller.Queue) (Controller, erro
 	})
 	apps.AddEventHandler(cache.FilteringResourceEventHandler{
 		FilterFunc: func(o any) bool { return p.passes("handler", o.(metav1.Object).GetNamespace()) },
-		Handler:    q.EnqueueSelf(),
+		Handler:    q.EnqueueSelf().IgnoreStatusUpdates(),
 	})
 	configMaps := shared.Namespaced[*corev1.ConfigMap](s, corev1.SchemeGroupVersion.WithResource("configmaps"), shared.Options{})
 	configMaps.AddEventHandler(q.EnqueueMapped(func(o metav1.Object) []cache.ObjectName {

@@ -93,7 +93,7 @@ func (h *healthyRun) startReplica() *replica {
 			apps.AddEventHandler(q.EnqueueMapped(func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{{Name: "config"}} }))
 			return Controller{Reconcile: h.reconcile}, nil
 		}
-		apps.AddEventHandler(q.EnqueueSelf())
+		apps.AddEventHandler(q.EnqueueSelf().IgnoreStatusUpdates())
 		return Controller{Primary: apps, Pausable: true, Reconcile: h.reconcile}, nil
 	})
 	r.startWithContext(klog.NewContext(h.t.Context(), textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(io.Discard)))))

@@ -239,7 +239,7 @@ func TestOldObjectsAreForgotten(t *testing.T) {
 	}
 }
 
-// EnqueueSelf drops the events for status updates, so these iterations stay pending forever.
+// IgnoreStatusUpdates drops the events for status updates, so these iterations stay pending forever.
 func TestPendingIterationsAreBounded(t *testing.T) {
 	p := play("run:a echo " + strings.Repeat("due:a echo run:status ", 100))
 
