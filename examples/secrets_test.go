@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -82,13 +81,9 @@ func TestRotatedSecretReconcilesExactlyTheObjectsThatReferToIt(t *testing.T) {
 	scope, queue := factory.NewScope(ctx), controller.NewQueue("ingress", controller.Options{Workers: 1})
 	ingresses := watchIngresses(scope, queue)
 	factory.Start(ctx)
-	poll.Eventually(t, "the caches to sync", func() error { return informer.SyncError(namespace, scope.Informers()...) })
-	poll.Eventually(t, "the handlers to enqueue the initial lists", func() error {
-		if !scope.HandlersHaveSynced() {
-			return errors.New("they have not")
-		}
-		return nil
-	})
+	if err := scope.WaitForCacheSync(ctx); err != nil {
+		t.Fatal(err)
+	}
 	var mu sync.Mutex
 	got := map[string][]string{} // the certificate that each reconcile has read, by Ingress
 	var running sync.WaitGroup

@@ -31,7 +31,7 @@ func TestTwoControllersShareATransformedCache(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := len(factory.Informers()); got != 1 {
+	if got := len(factory.Monitor().Informers()); got != 1 {
 		t.Errorf("got %d informers, want 1", got)
 	}
 }
@@ -48,7 +48,7 @@ func TestControllersShareACacheWithFields(t *testing.T) {
 	watchPlacement(factory.NewScope(t.Context()))
 	watchPlacement(factory.NewScope(t.Context()))
 
-	if got := len(factory.Informers()); got != 1 {
+	if got := len(factory.Monitor().Informers()); got != 1 {
 		t.Errorf("got %d informers, want 1", got)
 	}
 }

@@ -26,6 +26,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/client-go/kubernetes"
 	appslisters "k8s.io/client-go/listers/apps/v1"
@@ -116,7 +117,7 @@ func run(ctx context.Context) error {
 
 	// The informers start after the election, so a new leader never works from a stale cache.
 	return whileLeading(ctx, kube, func(ctx context.Context) {
-		go watches.Run(ctx)
+		go func() { utilruntime.Must(watches.Run(ctx)) }()
 		go foos.RunWithContext(ctx)
 		go deployments.RunWithContext(ctx)
 		if cache.WaitForCacheSync(ctx.Done(), foos.HasSynced, deployments.HasSynced) {

@@ -37,7 +37,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/canary"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/informermetrics"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/process"
@@ -88,6 +87,7 @@ func run(ctx context.Context) error {
 	// Part 1: the fence. Clients that are built from config from now on write only in the leader.
 	fence := election.NewFence(lock, renewDeadline)
 	config.Wrap(fence.RejectNonLeaderWrites)
+	platformClient := kubernetes.NewForConfigOrDie(config)
 
 	// Part 2: the queue and its metrics.
 	config.Wrap(controller.RecordWrites) // lets the queue detect hot loops
@@ -96,9 +96,8 @@ func run(ctx context.Context) error {
 	registry.MustRegister(queueMetrics.Collector(queue))
 
 	// Part 3: the informers and their metrics.
-	monitor := &informer.Monitor{}
-	registry.MustRegister(informermetrics.NewCollector(monitor))
-	factory := shared.NewFactory(config, shared.FactoryOptions{Monitor: monitor, IsLeader: fence.IsLeader})
+	factory := shared.NewFactory(config, shared.FactoryOptions{Leader: fence})
+	registry.MustRegister(informermetrics.NewCollector(factory.Monitor()))
 	scope := factory.NewScope(context.Background())
 	foos := shared.Namespaced[*api.Foo](scope, api.SchemeGroupVersion.WithResource("foos"), shared.Options{})
 	foos.AddEventHandler(queue.EnqueueSelf())
@@ -113,7 +112,7 @@ func run(ctx context.Context) error {
 	c := newFooController(kube, foos, queue, events.NewRecorder(scheme.Scheme))
 
 	// Part 4: the runner, with the stall check and the probes.
-	r, err := runner.New(scope, queue, runner.Controller{Primary: foos, Reconcile: c.reconcile}, runner.Options{Leader: fence})
+	r, err := runner.New(scope, queue, runner.Controller{Primary: foos, Reconcile: c.reconcile}, runner.Options{})
 	if err != nil {
 		return err
 	}
@@ -137,7 +136,7 @@ func run(ctx context.Context) error {
 	}
 
 	// Part 5: explain and the live page.
-	debug, err := explain.NewHandler(factory.ClientConfig(), elector, monitor)
+	debug, err := explain.NewHandler(factory.ClientConfig(), elector, factory.Monitor())
 	if err != nil {
 		return err
 	}
@@ -154,8 +153,11 @@ func run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case leading := <-elected:
-		go writeHeartbeats(leading, kube, lock.Identity())
-		r.Run(leading) // returns when the leadership and the last reconcile have ended
+		go writeHeartbeats(leading, platformClient, lock.Identity())
+		// Run returns when the leadership and the last reconcile have ended.
+		if err := r.Run(leading); err != nil {
+			return err
+		}
 	}
 	if ctx.Err() == nil {
 		return errors.New("this process has stopped leading")

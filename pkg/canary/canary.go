@@ -8,7 +8,7 @@
 //	leases := client.CoordinationV1().Leases(namespace)
 //	watches := &canary.Canary{Leases: leases, Name: "my-operator-canary"}
 //	mux.Handle("/healthz", canary.Healthz(canary.Check{Name: "watches", Check: watches.Check}))
-//	go watches.Run(ctx) // only in the leader
+//	err := watches.Run(ctx) // only in the leader; it blocks
 //
 // The process needs permission to get, list, watch, create and update the Lease.
 //
@@ -21,6 +21,7 @@ package canary
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -83,8 +84,12 @@ type Canary struct {
 
 // Run writes and watches the Lease until ctx is canceled. Call it only in the leader, because two
 // processes must not write the same Lease at the same time. Run can be called again after it has
-// returned.
-func (c *Canary) Run(ctx context.Context) {
+// returned. It returns an error only if Leases or Name is unset, because it retries failed
+// requests.
+func (c *Canary) Run(ctx context.Context) error {
+	if c.Leases == nil || c.Name == "" {
+		return errors.New("the canary has no Lease: set Canary.Leases and Canary.Name")
+	}
 	defer c.stopWaiting()
 	informer := c.newInformer()
 	var running wait.Group
@@ -96,6 +101,7 @@ func (c *Canary) Run(ctx context.Context) {
 	interval := cmp.Or(c.Interval, time.Minute)
 	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) { c.checkDelivery(ctx, min(c.timeout(), interval)) }, interval)
 	running.Wait()
+	return nil
 }
 
 // timeout returns how long to wait for the next delivery. A watch that is steadily late therefore

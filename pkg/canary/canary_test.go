@@ -15,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // withUnreliableWatch returns a clientset whose watches fail instead of delivering an event, unless
@@ -49,7 +51,7 @@ func TestCheckFailsOnlyWhenAWatchThatWorkedHasMissedWritesForFiveMinutes(t *test
 			OnMissed: func() { missed.Add(1) },
 		}
 		var running sync.WaitGroup
-		running.Go(func() { c.Run(t.Context()) })
+		running.Go(func() { testapi.CheckError(t, "Run", c.Run(t.Context()), "") })
 		t.Cleanup(running.Wait)
 		time.Sleep(30 * time.Second) // so that each step ends between two writes
 
@@ -86,7 +88,7 @@ func TestMissedWritesAreLogged(t *testing.T) {
 		var delivering atomic.Bool
 		c := &Canary{Leases: withUnreliableWatch(&delivering).CoordinationV1().Leases("system"), Name: "canary"}
 		var running sync.WaitGroup
-		running.Go(func() { c.Run(ctx) })
+		running.Go(func() { testapi.CheckError(t, "Run", c.Run(ctx), "") })
 		t.Cleanup(running.Wait)
 
 		time.Sleep(90 * time.Second)
@@ -120,7 +122,7 @@ func TestWatchLeavesAServerThatDeliversNothing(t *testing.T) {
 		})
 		c := &Canary{Leases: kube.CoordinationV1().Leases("system"), Name: "canary"}
 		var running sync.WaitGroup
-		running.Go(func() { c.Run(t.Context()) })
+		running.Go(func() { testapi.CheckError(t, "Run", c.Run(t.Context()), "") })
 		t.Cleanup(running.Wait)
 
 		time.Sleep(150 * time.Second)
@@ -164,7 +166,7 @@ func TestCanaryThatIsNotRunningIsHealthy(t *testing.T) {
 			delivering.Store(true)
 			ctx, stop := context.WithCancel(t.Context())
 			var running sync.WaitGroup
-			running.Go(func() { c.Run(ctx) })
+			running.Go(func() { testapi.CheckError(t, "Run", c.Run(ctx), "") })
 			time.Sleep(90 * time.Second)
 			delivering.Store(false)
 			time.Sleep(10 * time.Minute)
@@ -195,7 +197,7 @@ func TestSteadilyLateWatchIsMissedOnlyOnce(t *testing.T) {
 		var missed atomic.Int32
 		c := &Canary{Leases: kube.CoordinationV1().Leases("system"), Name: "canary", OnMissed: func() { missed.Add(1) }}
 		var running sync.WaitGroup
-		running.Go(func() { c.Run(t.Context()) })
+		running.Go(func() { testapi.CheckError(t, "Run", c.Run(t.Context()), "") })
 		t.Cleanup(running.Wait)
 		time.Sleep(90 * time.Second) // the first write can precede the watch
 		missed.Store(0)
@@ -206,4 +208,8 @@ func TestSteadilyLateWatchIsMissedOnlyOnce(t *testing.T) {
 			t.Errorf("got %d more calls of OnMissed and the error %v, want neither", got, c.Check())
 		}
 	})
+}
+
+func TestRunNeedsALease(t *testing.T) {
+	testapi.CheckError(t, "Run", (&Canary{}).Run(t.Context()), "set Canary.Leases and Canary.Name")
 }

@@ -3,6 +3,7 @@ package canary_test
 import (
 	"context"
 	"fmt"
+	"log"
 	"net/http/httptest"
 	"sync"
 
@@ -17,7 +18,11 @@ func ExampleHealthz() {
 	defer running.Wait()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	running.Go(func() { watches.Run(ctx) }) // run this only in the leader
+	running.Go(func() { // run this only in the leader
+		if err := watches.Run(ctx); err != nil {
+			log.Fatal(err)
+		}
+	})
 
 	healthz := canary.Healthz(canary.Check{Name: "watches", Check: watches.Check})
 	response := httptest.NewRecorder()

@@ -264,7 +264,9 @@ func TestConfirmationIgnoresADeletedObjectThatArrivesAfterTheComparison(t *testi
 		close(accept)
 		server.send(event("ADDED", widget("deleted", "u", 2, validSpec)))
 
-		WaitForCacheSync(t.Context(), i.Informer)
+		if err := WaitForCacheSync(t.Context(), i.Informer); err != nil {
+			t.Fatal(err)
+		}
 		i.wantObject("deleted", notFound)
 	})
 }
@@ -274,7 +276,9 @@ func TestListWithoutAResourceVersionConfirmsByARelist(t *testing.T) {
 		server := newFakeServer(t, firstThen(widgetList(1, widget("a", "u", 1, validSpec)), `{"kind":"WidgetList"}`))
 		i := startWidgetInformer(t, server.config(), Options{})
 		i.Confirm()
-		WaitForCacheSync(t.Context(), i.Informer)
+		if err := WaitForCacheSync(t.Context(), i.Informer); err != nil {
+			t.Fatal(err)
+		}
 		i.wantObject("a", notFound)
 	})
 }

@@ -28,7 +28,9 @@ func ExampleNew() {
 		log.Fatal(err)
 	}
 	deployments.Start(ctx)
-	informer.WaitForCacheSync(ctx, deployments)
+	if err := informer.WaitForCacheSync(ctx, deployments); err != nil {
+		log.Fatal(err)
+	}
 
 	fmt.Println(deployments.GetIndexer().ListKeys())
 	_, err = appslisters.NewDeploymentLister(deployments.GetIndexer()).Deployments("prod").Get("bad")

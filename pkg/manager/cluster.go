@@ -13,16 +13,15 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/process/metrics"
 )
 
-// newFactory adds the RoundTrippers for the controllers' writes to config, and returns the informer
+// newFactory adds controller.RecordWrites to config, and returns the informer
 // factory for that cluster. Its informers do not call event handlers until this process is the
 // leader.
 func newFactory(config *rest.Config, options *Options, e *election.Election, o shared.FactoryOptions) *shared.Factory {
 	config.Wrap(controller.RecordWrites)
-	config.Wrap(e.RejectNonLeaderWrites)
 	o.ShardLabelSelector = options.ShardLabelSelector()
 	o.IdleTimeout = options.WatchIdleTimeout
 	o.MaxResponseBytes = options.MaxResponseBytes
-	o.IsLeader = e.IsLeader
+	o.Leader = e
 	return shared.NewFactory(config, o)
 }
 

@@ -10,7 +10,6 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/process/election"
 )
@@ -26,8 +25,7 @@ type clusterSet struct {
 	// called before the informers of that cluster are stopped.
 	waitForControllers func(cluster string)
 
-	ownFactory *shared.Factory
-	monitor    *informer.Monitor  // tracks the informers of all clusters
+	ownFactory *shared.Factory    // its Monitor tracks the informers of all clusters
 	registry   registry[*cluster] // holds the added clusters
 
 	// mu is held while factories are started or activated. This guarantees that the factory of a
@@ -41,7 +39,8 @@ type clusterSet struct {
 func (s *clusterSet) add(ctx context.Context, name string, config *rest.Config, namespaces []string) (*shared.Factory, error) {
 	config = s.options.ClientConfig(config)
 	c := newCluster(ctx, name, config)
-	c.factory = newFactory(config, s.options, s.election, shared.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: s.monitor})
+	c.factory = newFactory(config, s.options, s.election,
+		shared.FactoryOptions{Cluster: name, Namespaces: namespaces, Monitor: s.ownFactory.Monitor()})
 
 	if err := s.register(c); err != nil {
 		c.stop()
@@ -106,13 +105,13 @@ func (s *clusterSet) start(ctx context.Context) {
 	s.isStarted = true
 }
 
-// activate calls shared.Factory.Activate for all clusters. It is called when this process becomes
+// activate activates the factories of all clusters. It is called when this process becomes
 // the leader.
-func (s *clusterSet) activate() {
+func (s *clusterSet) activate(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, factory := range s.factories() {
-		factory.Activate()
+		factory.NewScope(ctx).Activate()
 	}
 }
 

@@ -116,7 +116,7 @@ func TestShutdownTimeoutIsForReconcilesAndTasks(t *testing.T) {
 		testapi.CheckError(t, "a write during the shutdown", r.write("last"), "")
 
 		testapi.Advance(5 * time.Second)
-		testapi.CheckError(t, "Run", r.Result(), "still running after --shutdown-timeout")
+		testapi.CheckError(t, "Run", r.Result(), "still running after the shutdown timeout")
 	})
 }
 

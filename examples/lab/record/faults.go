@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
 
 	api "example.com/platform/apis/example/v1"
@@ -109,7 +110,7 @@ func silentWatch(r *recorder) {
 		Interval: 2 * time.Second, UnhealthyAfter: time.Minute, OnMissed: func() { hasMissed.Store(true) },
 	}
 	both.ours.healthz = canary.Healthz(canary.Check{Name: "watches", Check: watches.Check})
-	go watches.Run(r.ctx)
+	go func() { utilruntime.Must(watches.Run(r.ctx)) }()
 	waitUntil("the canary works", func() bool { return !watches.LastObserved().IsZero() })
 	both.each((*pipeline).startConverged)
 	both.ours.report(call{Caller: "The canary", Part: "healthz", Result: "writes its Lease, and a watch delivers the write"})

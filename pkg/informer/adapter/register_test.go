@@ -170,7 +170,9 @@ func TestNewLeaderWaitsForInformersThatAreStillStarting(t *testing.T) {
 	for _, i := range monitor.Informers() {
 		i.Confirm()
 	}
-	informer.WaitForCacheSync(t.Context(), monitor.Informers()...)
+	if err := informer.WaitForCacheSync(t.Context(), monitor.Informers()...); err != nil {
+		t.Fatal(err)
+	}
 
 	if !factory.Apps().V1().Deployments().Informer().HasSynced() {
 		t.Error("WaitForCacheSync has returned before the first list")

@@ -1,12 +1,9 @@
 package shared
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"k8s.io/client-go/rest"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -21,26 +18,27 @@ func TestActivateConfirmsOnlyStartedCachesAndOnlyOnce(t *testing.T) {
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(widgetList(10, widget("a", "u", 9)))
-			isLeader := !test.wasStandby
-			f := NewFactory(server.config(), FactoryOptions{IsLeader: func() bool { return isLeader }})
+			leader := &fakeLeader{}
+			leader.Store(!test.wasStandby)
+			f := NewFactory(server.config(), FactoryOptions{Leader: leader})
 			widgets, _ := requestWidgets(t, f)
 			events := recordAdds(t, widgets)
-			if test.wasStandby && f.Activate() { // must not use up the confirmation
+			if test.wasStandby && widgets.Scope().Activate() { // must not use up the confirmation
 				t.Error("Activate returns true in a standby, want false")
 			}
 			f.Start(logToTest(t.Context(), t))
 			synctest.Wait()
-			isLeader = true
+			leader.Store(true)
 
 			for call := range 2 {
-				f.Activate()
+				widgets.Scope().Activate()
 				f.Start(logToTest(t.Context(), t))
 				time.Sleep(time.Second)
 
 				if got := server.lists.Load(); got != test.wantLists {
 					t.Errorf("after call %d: got %d lists, want %d", call+1, got, test.wantLists)
 				}
-				if err := informer.SyncError("n", f.Informers()...); err != nil {
+				if err := informer.SyncError("n", f.informers()...); err != nil {
 					t.Errorf("after call %d: got the SyncError %q, want none", call+1, err)
 				}
 			}
@@ -64,21 +62,4 @@ func TestCheckConsistencyChecksEachInformer(t *testing.T) {
 			t.Errorf("got %d lists, want one for each of the 2 informers", got)
 		}
 	})
-}
-
-func TestFactoriesOfAScopeAreListedOnceEach(t *testing.T) {
-	own, east := NewFactory(&rest.Config{}, FactoryOptions{}), NewFactory(&rest.Config{}, FactoryOptions{Cluster: "east"})
-	scope := own.NewScope(t.Context())
-	inEast := scope.In(east)
-	if got := scope.Factories(); !slices.Equal(got, []*Factory{own}) {
-		t.Errorf("without informers: got the factories %v, want only %p", got, own)
-	}
-
-	Namespaced[*Widget](inEast, widgetResource, Options{})
-	Namespaced[*Widget](inEast, widgetResource, Options{LabelSelector: "a"})
-	Namespaced[*Widget](scope, widgetResource, Options{})
-
-	if got := scope.Factories(); !slices.Equal(got, []*Factory{own, east}) {
-		t.Errorf("got the factories %v, want %p and %p", got, own, east)
-	}
 }

@@ -21,7 +21,7 @@ type handler struct {
 }
 
 // start registers the handler with its informer, and removes it when ctx is canceled. If
-// FactoryOptions.IsLeader is set, the registration is delayed until Factory.Activate succeeds.
+// FactoryOptions.Leader is set, the registration is delayed until Scope.Activate succeeds.
 func (h *handler) start(ctx context.Context) {
 	if h.factory.standby.Err() != nil {
 		h.registerUntil(ctx)

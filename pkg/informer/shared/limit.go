@@ -10,10 +10,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
 )
 
-// DefaultMaxResponseBytes is the default for FactoryOptions.MaxResponseBytes. It is several times
-// the size of the largest object that etcd accepts by default.
-const DefaultMaxResponseBytes = 8 << 20
-
 // limitingTransport fails a response that contains more than maxBytes of API objects.
 type limitingTransport struct {
 	next     http.RoundTripper
@@ -48,7 +44,7 @@ type limitedBody struct{ io.ReadCloser }
 func (b limitedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		err = fmt.Errorf("the response exceeds %d bytes: set ListOptions.Limit, or raise MaxResponseBytes", tooLarge.Limit)
+		err = fmt.Errorf("the response exceeds %d bytes: set a lower ListOptions.Limit, or raise MaxResponseBytes", tooLarge.Limit)
 	}
 	return n, err
 }

@@ -3,7 +3,15 @@ package shared
 import (
 	"net/http"
 	"net/http/httptest"
+	"strconv"
+	"strings"
 	"testing"
+	"testing/synctest"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 func TestWhichResponsesAreLimited(t *testing.T) {
@@ -21,4 +29,22 @@ func TestWhichResponsesAreLimited(t *testing.T) {
 			t.Errorf("%s: got %t, want %t", url, got, want)
 		}
 	}
+}
+
+func TestResponsesAreLimitedOnlyOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := testapi.NewServer()
+		for n := range 10 {
+			large := testapi.ConfigMap("prod", strconv.Itoa(n))
+			large.Data = map[string]string{"data": strings.Repeat("x", 900<<10)}
+			server.Put(t, "configmaps", large)
+		}
+		for limit, want := range map[int64]string{0: "", 8 << 20: "raise MaxResponseBytes"} {
+			config := NewFactory(testapi.Config(server), FactoryOptions{MaxResponseBytes: limit}).ClientConfig()
+
+			_, err := coreclient.NewForConfigOrDie(config).ConfigMaps("prod").List(t.Context(), metav1.ListOptions{Limit: 500})
+
+			testapi.CheckError(t, "List", err, want)
+		}
+	})
 }

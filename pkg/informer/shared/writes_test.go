@@ -36,7 +36,9 @@ func TestDryRunDeletesNothing(t *testing.T) {
 			resource := corev1.SchemeGroupVersion.WithResource("nodes")
 			nodes := shared.ClusterWide[*corev1.Node](f.NewScope(t.Context()), resource, shared.Options{})
 			f.Start(t.Context())
-			informer.WaitForCacheSync(t.Context(), f.Informers()...)
+			if err := informer.WaitForCacheSync(t.Context(), f.Monitor().Informers()...); err != nil {
+				t.Fatal(err)
+			}
 			client := dynamic.NewForConfigOrDie(f.ClientConfig()).Resource(nodes.Resource())
 			if err := client.Delete(t.Context(), "a", metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}}); err != nil {
 				t.Fatal(err)

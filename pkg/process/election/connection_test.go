@@ -84,7 +84,9 @@ func TestOnlyAFailureOfTheServerClosesTheConnectionOfALeaseRequest(t *testing.T)
 		"election": func(ctx context.Context, t *testing.T, server http.RoundTripper) {
 			newReplica(t, server, Options{}).Elector().Run(ctx)
 		},
-		"canary": func(ctx context.Context, t *testing.T, server http.RoundTripper) { newCanary(t, server).Run(ctx) },
+		"canary": func(ctx context.Context, t *testing.T, server http.RoundTripper) {
+			testapi.CheckError(t, "Run", newCanary(t, server).Run(ctx), "")
+		},
 	}
 	for _, test := range tests {
 		for client, run := range clients {
@@ -110,8 +112,7 @@ func TestSilentWatchOfTheCanaryIsReopened(t *testing.T) {
 		server := testapi.NewServer()
 		c := newCanary(t, server)
 		testapi.Start(t.Context(), t, func(ctx context.Context) error {
-			c.Run(ctx)
-			return nil
+			return c.Run(ctx)
 		})
 		server.Reject(func(r testapi.Request) bool { return r.IsWatch && r.Resource == "leases" }) // silences the watch that is open
 		server.Reject(nil)

@@ -5,24 +5,25 @@
 // writes while this process is not the leader. Use it if your program runs the election itself:
 //
 //	fence := election.NewFence(lock, renewDeadline) // use it as LeaderElectionConfig.Lock
-//	config.Wrap(fence.RejectNonLeaderWrites)
+//	config.Wrap(fence.RejectNonLeaderWrites)        // or use it as shared.FactoryOptions.Leader
 //
 // An [Election] runs client-go's LeaderElector behind a Fence. It also keeps the Lease until the
 // leader's work has ended, and lets a standby take over from a leader that the kubelet restarts:
 //
 //	leader, err := election.New(config, election.Options{Lease: lease})
-//	config.Wrap(leader.RejectNonLeaderWrites)
+//	factory := shared.NewFactory(config, shared.FactoryOptions{Leader: leader})
 //	release := leader.Start(ctx)
 //	defer release()
-//	err = leader.Run(ctx, shutdownTimeout, tasks...)
+//	factory.Start(context.Background())
+//	return leader.Run(ctx, runner.Run, canary.Run)
 //
 // # Limits
 //
 //   - A process becomes the leader at most once. After it loses the Lease, it must exit.
 //   - A write that is in flight when the deadline passes is canceled, but the API server can
 //     still apply it.
-//   - The fence applies only to the clients that are built from a config after the call to Wrap. It
-//     does not apply to calls to other systems.
+//   - The fence applies only to the clients that are built from the Factory's ClientConfig, or from
+//     a config after the call to Wrap. It does not apply to calls to other systems.
 //   - Every request other than GET counts as a write. A standby therefore needs another client for
 //     a TokenReview, but is not prevented from an exec over a WebSocket.
 package election

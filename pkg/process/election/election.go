@@ -39,6 +39,9 @@ type Options struct {
 	// processes that share a Lease must have the same Selection, because only one of them works. A
 	// standby logs an error while the leader has another Selection. "" disables this check.
 	Selection string
+	// ShutdownTimeout is how long Run waits for its tasks after it has canceled them. The default
+	// is 30 seconds, as in runner.Options.
+	ShutdownTimeout time.Duration
 	// Disabled makes this process the leader from the start, without a Lease.
 	Disabled bool
 }
@@ -69,11 +72,12 @@ func timingFor(leaseDuration time.Duration) leaseTiming {
 // Election acquires and renews a Lease for this process, and runs the work that only the leader may
 // do. It is safe for concurrent use.
 type Election struct {
-	elector       *leaderelection.LeaderElector // nil if the election is disabled
-	fence         *Fence
-	lease         *leaseClient
-	leaseDuration time.Duration
-	elected       chan struct{}
+	elector         *leaderelection.LeaderElector // nil if the election is disabled
+	fence           *Fence
+	lease           *leaseClient
+	leaseDuration   time.Duration
+	shutdownTimeout time.Duration
+	elected         chan struct{}
 
 	hasStarted    atomic.Bool
 	shutdownStart atomic.Pointer[time.Time]
@@ -83,13 +87,13 @@ type Election struct {
 // New returns an Election. This process identifies itself as "<host name>_<UUID>". New sends no
 // request. It returns an error if config or o is invalid, or if the host name cannot be determined.
 //
-// Call New before you add [Election.RejectNonLeaderWrites] to config, because a standby must be
-// able to write the Lease. New builds its client with [NewLeaseClient].
+// New builds its client with [NewLeaseClient].
 func New(config *rest.Config, o Options) (*Election, error) {
 	e := &Election{
-		lease:         &leaseClient{selection: o.Selection, labels: map[string]string{}},
-		leaseDuration: cmp.Or(o.LeaseDuration, DefaultLeaseDuration),
-		elected:       make(chan struct{}),
+		lease:           &leaseClient{selection: o.Selection, labels: map[string]string{}},
+		leaseDuration:   cmp.Or(o.LeaseDuration, DefaultLeaseDuration),
+		shutdownTimeout: cmp.Or(o.ShutdownTimeout, 30*time.Second),
+		elected:         make(chan struct{}),
 	}
 	if o.Disabled {
 		e.fence = NewFence(nil, 0)
@@ -140,13 +144,10 @@ func New(config *rest.Config, o Options) (*Election, error) {
 func (e *Election) IsLeader() bool { return e.fence.IsLeader() }
 
 // RejectNonLeaderWrites wraps a transport so that write requests fail while this process is not the
-// leader. Pass this method to rest.Config.Wrap. See [Fence.RejectNonLeaderWrites].
+// leader. See [Fence.RejectNonLeaderWrites].
 func (e *Election) RejectNonLeaderWrites(next http.RoundTripper) http.RoundTripper {
 	return e.fence.RejectNonLeaderWrites(next)
 }
-
-// Guards reports whether RejectNonLeaderWrites was passed to config.Wrap.
-func (e *Election) Guards(config *rest.Config) bool { return e.fence.Guards(config) }
 
 // AddLabels adds labels to the Lease. They are written with the next renewal. The keys and the
 // values must be valid for a label, or every renewal fails.

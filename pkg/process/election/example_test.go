@@ -10,12 +10,48 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 	"github.com/steadwatch/steadwatch/pkg/process/election"
 )
+
+// This example runs a task in the leader. The task fails, which ends the leadership.
+func ExampleNew() {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	fmt.Println(run(ctx, testapi.Config(testapi.NewServer()))) // an API server in memory
+	// Output: there is no ConfigMap
+}
+
+func run(ctx context.Context, config *rest.Config) error {
+	leader, err := election.New(config, election.Options{Lease: cache.NewObjectName("system", "example")})
+	if err != nil {
+		return err
+	}
+	factory := shared.NewFactory(config, shared.FactoryOptions{Leader: leader})
+
+	scope := factory.NewScope(context.Background())
+	configMaps := shared.Namespaced[*corev1.ConfigMap](scope, corev1.SchemeGroupVersion.WithResource("configmaps"), shared.Options{})
+	task := func(ctx context.Context) error {
+		if err := scope.WaitForCacheSync(ctx); err != nil {
+			return err
+		}
+		if len(configMaps.GetIndexer().ListKeys()) == 0 {
+			return errors.New("there is no ConfigMap")
+		}
+		return nil
+	}
+
+	release := leader.Start(ctx)
+	defer release()
+	factory.Start(context.Background()) // the informers must outlast the last reconcile
+	return leader.Run(ctx, task)
+}
 
 // This example adds a Fence to a program that runs client-go's LeaderElector itself.
 func ExampleNewFence() {

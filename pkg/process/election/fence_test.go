@@ -3,6 +3,7 @@ package election
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,7 +15,6 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
-	"k8s.io/client-go/transport"
 
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
@@ -25,6 +25,7 @@ type fencedElector struct {
 	*leaderelection.LeaderElector
 	t      *testing.T
 	config *rest.Config // is behind the fence
+	logged func() string
 	terms  atomic.Int32 // counts the calls of OnStartedLeading
 }
 
@@ -50,7 +51,8 @@ func newFencedElector(t *testing.T, leases http.RoundTripper) *fencedElector {
 }
 
 func (e *fencedElector) start() *testapi.Process {
-	ctx, _ := testapi.WithLog(e.t.Context())
+	ctx, logged := testapi.WithLog(e.t.Context())
+	e.logged = logged
 	return testapi.Start(ctx, e.t, func(ctx context.Context) error {
 		e.Run(ctx)
 		return nil
@@ -169,32 +171,10 @@ func TestFenceKeepsASecondRunFromAcquiringTheLease(t *testing.T) {
 					t.Errorf("got %d terms and the holder %q, want only the first term and no holder", terms, holder)
 				}
 				testapi.CheckError(t, "a write", e.write("late"), notLeader)
+				if got := e.logged(); !strings.Contains(got, "must exit") {
+					t.Errorf("got this log, want it to say that the process must exit:\n%s", got)
+				}
 			})
 		})
-	}
-}
-
-func TestGuardsFindsOnlyItsOwnFence(t *testing.T) {
-	fence, other := NewFence(nil, renewDeadline), NewFence(nil, renewDeadline)
-	// The transport of this wrapper has no method WrappedRoundTripper, so it hides the transports behind it.
-	foreign := func(next http.RoundTripper) http.RoundTripper { return roundtrip.Func(next.RoundTrip) }
-	fence.RejectNonLeaderWrites(acceptAll{}) // a transport of an unrelated config must not count
-	for name, test := range map[string]struct {
-		wrappers []transport.WrapperFunc
-		want     bool
-	}{
-		"no wrapper":               {},
-		"the fence":                {[]transport.WrapperFunc{fence.RejectNonLeaderWrites}, true},
-		"between foreign wrappers": {[]transport.WrapperFunc{foreign, fence.RejectNonLeaderWrites, foreign}, true},
-		"only a foreign wrapper":   {[]transport.WrapperFunc{foreign}, false},
-		"another fence":            {[]transport.WrapperFunc{other.RejectNonLeaderWrites}, false},
-	} {
-		config := &rest.Config{}
-		for _, wrapper := range test.wrappers {
-			config.Wrap(wrapper)
-		}
-		if got := fence.Guards(config); got != test.want {
-			t.Errorf("%s: got %t, want %t", name, got, test.want)
-		}
 	}
 }

@@ -44,16 +44,15 @@ type replica struct {
 	*testapi.Process
 	testapi.Endpoints // serves /healthz
 
-	config          *rest.Config // is behind the fence
-	shutdownTimeout time.Duration
-	tasks           []func(context.Context)
-	hasLed          atomic.Bool // set by a task that every replica has
-	logged          func() string
+	config *rest.Config // is behind the fence
+	tasks  []func(context.Context) error
+	hasLed atomic.Bool // set by a task that every replica has
+	logged func() string
 }
 
 func newReplica(t *testing.T, server http.RoundTripper, o Options) *replica {
 	t.Helper()
-	r := &replica{config: testapi.Config(server), shutdownTimeout: shutdownTimeout}
+	r := &replica{config: testapi.Config(server)}
 	o.Lease = testLease
 	var err error
 	if r.Election, err = New(r.config, o); err != nil {
@@ -61,22 +60,22 @@ func newReplica(t *testing.T, server http.RoundTripper, o Options) *replica {
 	}
 	r.config.Wrap(r.RejectNonLeaderWrites)
 	r.Endpoints = testapi.Endpoints{T: t, Handler: canary.Healthz(r.LivenessChecks()...)}
-	r.tasks = append(r.tasks, func(context.Context) { r.hasLed.Store(true) })
+	r.tasks = append(r.tasks, func(context.Context) error { r.hasLed.Store(true); return nil })
 	return r
 }
 
 // start runs the election in the background, with the given additional tasks.
-func (r *replica) start(tasks ...func(context.Context)) {
+func (r *replica) start(tasks ...func(context.Context) error) {
 	var ctx context.Context
 	ctx, r.logged = testapi.WithLog(r.T.Context())
 	r.Process = testapi.Start(ctx, r.T, func(ctx context.Context) error {
 		release := r.Start(ctx)
 		defer release()
-		return r.Run(ctx, r.shutdownTimeout, append(r.tasks, tasks...)...)
+		return r.Run(ctx, append(r.tasks, tasks...)...)
 	})
 }
 
-func startReplica(t *testing.T, server http.RoundTripper, o Options, tasks ...func(context.Context)) *replica {
+func startReplica(t *testing.T, server http.RoundTripper, o Options, tasks ...func(context.Context) error) *replica {
 	t.Helper()
 	r := newReplica(t, server, o)
 	r.start(tasks...)

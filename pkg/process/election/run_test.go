@@ -33,9 +33,39 @@ func TestRunFailsWithoutStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, testapi.NewServer(), Options{})
 
-		testapi.CheckError(t, "Run", r.Run(t.Context(), shutdownTimeout, r.tasks...), "call Election.Start before Election.Run")
+		testapi.CheckError(t, "Run", r.Run(t.Context(), r.tasks...), "call Election.Start before Election.Run")
 
 		r.checkLeads("without Start", false)
+	})
+}
+
+func TestFailedTaskEndsTheLeadershipAfterTheOtherTasks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := testapi.NewServer()
+		r := newReplica(t, server, Options{})
+		finishes := func(context.Context) error { return nil }
+		fails := func(context.Context) error {
+			time.Sleep(time.Minute)
+			return errors.New("the disk is full")
+		}
+		stopsSlowly := func(ctx context.Context) error {
+			<-ctx.Done()
+			time.Sleep(shutdownTimeout - time.Second)
+			testapi.CheckError(t, "the last write of a task", r.write("last"), "")
+			return errors.New("cannot flush")
+		}
+		r.start(finishes, fails, stopsSlowly)
+		standby := startReplica(t, server, Options{})
+
+		<-r.Done
+
+		testapi.CheckError(t, "Run", r.Result(), "the disk is full")
+		testapi.CheckError(t, "a later write", r.write("late"), notLeader)
+		if got := r.logged(); !strings.Contains(got, "cannot flush") {
+			t.Errorf("got this log, want the error of the canceled task:\n%s", got)
+		}
+		testapi.Advance(maxAcquireInterval)
+		standby.checkLeads("the standby", true)
 	})
 }
 
@@ -47,9 +77,10 @@ type busyLeader struct {
 
 func startBusyLeader(t *testing.T, server *testapi.Server, o Options) *busyLeader {
 	l := &busyLeader{}
-	waitForCancel := func(ctx context.Context) {
+	waitForCancel := func(ctx context.Context) error {
 		<-ctx.Done()
 		l.canceled.Add(1)
+		return ctx.Err()
 	}
 	l.replica = startReplica(t, server, o, waitForCancel, waitForCancel)
 	return l
@@ -207,11 +238,11 @@ func TestStandbyTakesOverFromALeaderThatFailedItsLivenessProbe(t *testing.T) {
 // The kubelet sends no more probes during the shutdown.
 func TestSlowShutdownDoesNotHideAFailedLivenessProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		leader := newReplica(t, testapi.NewServer(), Options{})
-		leader.shutdownTimeout = 90 * time.Second
-		leader.start(func(ctx context.Context) {
+		leader := newReplica(t, testapi.NewServer(), Options{ShutdownTimeout: 90 * time.Second})
+		leader.start(func(ctx context.Context) error {
 			<-ctx.Done()
 			time.Sleep(85 * time.Second)
+			return nil
 		})
 		leader.failLivenessProbe()
 		start := time.Now()
@@ -312,7 +343,7 @@ func TestShutdownHoldsTheLeaseUntilTasksHaveEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := testapi.NewServer()
 		blocked, finish := context.WithCancel(t.Context())
-		r := startReplica(t, server, Options{}, func(context.Context) { <-blocked.Done() })
+		r := startReplica(t, server, Options{}, func(context.Context) error { <-blocked.Done(); return nil })
 
 		r.Cancel()
 		testapi.Advance(shutdownTimeout - time.Second) // later than the renew deadline
@@ -330,13 +361,13 @@ func TestShutdownHoldsTheLeaseUntilTasksHaveEnded(t *testing.T) {
 func TestShutdownTimeoutRejectsWritesAndKeepsTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := testapi.NewServer()
-		r := startReplica(t, server, Options{}, func(context.Context) { <-t.Context().Done() })
+		r := startReplica(t, server, Options{}, func(context.Context) error { <-t.Context().Done(); return nil })
 		leader := testapi.LeaseHolder(server)
 
 		r.Cancel()
 		testapi.Advance(shutdownTimeout)
 
-		testapi.CheckError(t, "Run", r.Result(), "still running after --shutdown-timeout")
+		testapi.CheckError(t, "Run", r.Result(), "still running after the shutdown timeout")
 		testapi.CheckError(t, "a write", r.write("late"), notLeader)
 		if got := testapi.LeaseHolder(server); got == "" || got != leader {
 			t.Errorf("got the holder %q, want still %q", got, leader)

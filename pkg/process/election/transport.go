@@ -5,8 +5,6 @@ import (
 	"errors"
 	"net/http"
 
-	"k8s.io/client-go/rest"
-
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
@@ -14,20 +12,10 @@ var errNotLeader = errors.New("this process is not the leader")
 
 // RejectNonLeaderWrites wraps a transport so that write requests fail while this process is not the
 // leader. A write that is still waiting for its response when the leadership ends is canceled.
-// Every request other than GET counts as a write. Pass this method to rest.Config.Wrap.
+// Every request other than GET counts as a write. A shared.Factory calls this method. For other
+// clients, pass it to rest.Config.Wrap.
 func (f *Fence) RejectNonLeaderWrites(next http.RoundTripper) http.RoundTripper {
-	f.transports.Add(1)
 	return leaderOnlyTransport{fence: f, next: next}
-}
-
-// Guards reports whether RejectNonLeaderWrites was passed to config.Wrap. To find out, it lets the
-// wrappers of config build a transport, as creating a client does. It sends no request.
-func (f *Fence) Guards(config *rest.Config) bool {
-	before := f.transports.Load()
-	if config.WrapTransport != nil {
-		config.WrapTransport(http.DefaultTransport)
-	}
-	return f.transports.Load() > before
 }
 
 type leaderOnlyTransport struct {

@@ -31,7 +31,9 @@ func BenchmarkPage(b *testing.B) {
 		b.Fatal(err)
 	}
 	go webApps.RunWithContext(b.Context())
-	informer.WaitForCacheSync(b.Context(), webApps)
+	if err := informer.WaitForCacheSync(b.Context(), webApps); err != nil {
+		b.Fatal(err)
+	}
 	handler := newHandler(b, config, nil,
 		Target{Resource: webAppResource, Queue: newQueue(b, "webapp"), Informers: []*informer.Informer{webApps}})
 

@@ -124,7 +124,7 @@ func TestAStaleCacheMarksTheObjectsThatNeedIt(t *testing.T) {
 				for _, options := range test.secrets {
 					shared.Namespaced[*corev1.Secret](factory.NewScope(t.Context()), secretResource, options)
 				}
-				c.Informers = factory.Informers()
+				c.Informers = factory.Monitor().Informers()
 				ctx, cancel := context.WithCancel(t.Context())
 				defer synctest.Wait()
 				defer cancel()

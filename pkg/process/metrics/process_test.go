@@ -39,8 +39,7 @@ func TestCanaryTimestampIsZeroUntilAWriteIsObserved(t *testing.T) {
 		r.CheckMetrics("before the first write", map[string]string{series: "0"})
 
 		testapi.Start(t.Context(), t, func(ctx context.Context) error {
-			c.Run(ctx)
-			return nil
+			return c.Run(ctx)
 		})
 		testapi.Advance(time.Minute)
 

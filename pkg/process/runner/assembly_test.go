@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/transport"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
@@ -25,18 +24,15 @@ type assembly struct {
 	server *testapi.Server // has the WebApp prod/web
 	config *rest.Config
 	leader *election.Election
-	// isLeader is passed to the Factory.
-	isLeader func() bool
 
-	options    Options
-	controller Controller
-	queue      *controller.Queue
-	reconciles atomic.Int32
+	factoryOptions shared.FactoryOptions
+	controller     Controller
+	queue          *controller.Queue
+	reconciles     atomic.Int32
 
 	// These contexts are passed to Factory.NewScope, Factory.Start and Runner.Run.
 	scopeCtx, factoryCtx, runCtx context.Context
 
-	wrap         func(transport.WrapperFunc)
 	setUp        func(*shared.Informer[*v1alpha1.WebApp])
 	startFactory func(*shared.Factory)
 	run          func(*Runner)
@@ -49,13 +45,12 @@ func newAssembly(t *testing.T) *assembly {
 	var err error
 	a.leader, err = election.New(a.config, election.Options{Lease: cache.NewObjectName("system", "test")})
 	must(t, err)
-	a.options, a.controller = Options{Leader: a.leader}, Controller{Reconcile: counting(&a.reconciles)}
+	a.factoryOptions, a.controller = shared.FactoryOptions{Leader: a.leader}, Controller{Reconcile: counting(&a.reconciles)}
 
-	a.isLeader, a.wrap = a.leader.IsLeader, a.config.Wrap
 	a.setUp = func(apps *shared.Informer[*v1alpha1.WebApp]) { apps.AddEventHandler(a.queue.EnqueueSelf()) }
 	a.startFactory = func(f *shared.Factory) { f.Start(a.factoryCtx) }
 	a.run = func(r *Runner) {
-		testapi.Start(a.runCtx, t, func(ctx context.Context) error { return a.leader.Run(ctx, time.Minute, r.Run) })
+		testapi.Start(a.runCtx, t, func(ctx context.Context) error { return a.leader.Run(ctx, r.Run) })
 	}
 	return a
 }
@@ -67,12 +62,7 @@ func (a *assembly) newQueue() *controller.Queue {
 }
 
 // runAtOnce calls Run without waiting for the election.
-func (a *assembly) runAtOnce(r *Runner) {
-	testapi.Start(a.runCtx, a.t, func(ctx context.Context) error {
-		r.Run(ctx)
-		return nil
-	})
-}
+func (a *assembly) runAtOnce(r *Runner) { testapi.Start(a.runCtx, a.t, r.Run) }
 
 // endingSoon returns a context that is canceled after the process has become ready.
 func (a *assembly) endingSoon() context.Context {
@@ -83,13 +73,12 @@ func (a *assembly) endingSoon() context.Context {
 
 // start takes all steps, and lets the process run for 10 seconds. It returns the result of New.
 func (a *assembly) start() (*Runner, error) {
-	a.wrap(a.leader.RejectNonLeaderWrites)
-	factory := shared.NewFactory(a.config, shared.FactoryOptions{IsLeader: a.isLeader})
+	factory := shared.NewFactory(a.config, a.factoryOptions)
 	scope := factory.NewScope(a.scopeCtx)
 	apps := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, shared.Options{})
 	a.setUp(apps)
 	a.controller.Primary = apps
-	r, err := New(scope, a.queue, a.controller, a.options)
+	r, err := New(scope, a.queue, a.controller, Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -158,9 +147,9 @@ func TestEachMistakeInTheAssemblyIsNamed(t *testing.T) {
 			wantReadiness: stopped,
 		},
 		{
-			name:          "the Factory follows another election",
-			mistake:       func(a *assembly) { a.isLeader = func() bool { return false } },
-			wantReadiness: "set FactoryOptions.IsLeader",
+			name:          "no elector uses the Fence of the Factory",
+			mistake:       func(a *assembly) { a.factoryOptions.Leader = election.NewFence(nil, renewDeadline) },
+			wantReadiness: "pass a Fence to the LeaderElector as its Lock",
 		},
 		{
 			name:          "the leader does not call Run",
@@ -189,7 +178,7 @@ func TestEachMistakeInTheAssemblyIsNamed(t *testing.T) {
 			name: "two Runners have the same queue",
 			mistake: func(a *assembly) {
 				a.run = func(r *Runner) {
-					first, err := New(r.scope, a.queue, a.controller, a.options)
+					first, err := New(r.scope, a.queue, a.controller, Options{})
 					must(a.t, err)
 					a.runAtOnce(first)
 					a.runAtOnce(r)
@@ -208,11 +197,6 @@ func TestEachMistakeInTheAssemblyIsNamed(t *testing.T) {
 				a.setUp = func(apps *shared.Informer[*v1alpha1.WebApp]) { apps.AddEventHandler(a.newQueue().EnqueueSelf()) }
 			},
 			wantReadiness: noHandlers,
-		},
-		{
-			name:    "the config is not behind the fence",
-			mistake: func(a *assembly) { a.wrap = func(transport.WrapperFunc) {} },
-			wantNew: "call config.Wrap(leader.RejectNonLeaderWrites) before shared.NewFactory",
 		},
 		{
 			name:    "a pausable controller has no recorder",
@@ -246,7 +230,7 @@ func TestCorrectAssemblyIsReady(t *testing.T) {
 		{"an empty cluster", func(a *assembly) { a.server.Delete("webapps", "prod", "web") }, 0},
 		{"no Leader", func(a *assembly) {
 			testapi.HoldLease(a.t, a.server)
-			a.options.Leader, a.isLeader, a.wrap, a.run = nil, nil, func(transport.WrapperFunc) {}, a.runAtOnce
+			a.factoryOptions.Leader, a.run = nil, a.runAtOnce
 		}, 1},
 		{"the first reconcile is still running", func(a *assembly) {
 			a.controller.Reconcile = func(context.Context, cache.ObjectName) (controller.Result, error) {
@@ -258,7 +242,7 @@ func TestCorrectAssemblyIsReady(t *testing.T) {
 		{"the event handler is on an informer of a second standby Factory", func(a *assembly) {
 			eastServer := testapi.NewServer()
 			eastServer.Put(a.t, "configmaps", testapi.ConfigMap("prod", "web"))
-			east := shared.NewFactory(testapi.Config(eastServer), shared.FactoryOptions{Cluster: "east", IsLeader: a.leader.IsLeader})
+			east := shared.NewFactory(testapi.Config(eastServer), shared.FactoryOptions{Cluster: "east", Leader: a.leader})
 			east.Start(a.t.Context())
 			a.setUp = func(apps *shared.Informer[*v1alpha1.WebApp]) {
 				inEast := shared.Namespaced[*corev1.ConfigMap](apps.Scope().In(east), configMaps, shared.Options{})
@@ -291,9 +275,10 @@ func TestProbeAtTheMomentOfTheElectionPasses(t *testing.T) {
 		probed := make(chan error, 1)
 		a.run = func(r *Runner) {
 			testapi.Start(t.Context(), t, func(ctx context.Context) error {
-				return a.leader.Run(ctx, time.Minute, func(context.Context) { probed <- r.CheckReadiness() }, func(ctx context.Context) {
+				probe := func(context.Context) error { probed <- r.CheckReadiness(); return nil }
+				return a.leader.Run(ctx, probe, func(ctx context.Context) error {
 					time.Sleep(100 * time.Millisecond)
-					r.Run(ctx)
+					return r.Run(ctx)
 				})
 			})
 		}
@@ -305,5 +290,35 @@ func TestProbeAtTheMomentOfTheElectionPasses(t *testing.T) {
 		release()
 
 		testapi.CheckError(t, "the probe at the election", <-probed, "")
+	})
+}
+
+func TestEveryClientOfAFactoryIsFenced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAssembly(t)
+		release := testapi.HoldLease(t, a.server)
+		config := shared.NewFactory(a.config, a.factoryOptions).ClientConfig()
+		defer a.leader.Start(t.Context())()
+
+		testapi.CheckError(t, "the write of a standby", testapi.Write(t.Context(), config, "first"), notLeader)
+		testapi.CheckError(t, "a write with the caller's own config", testapi.Write(t.Context(), a.config, "second"), "")
+		release()
+		testapi.Advance(maxAcquireInterval)
+		testapi.CheckError(t, "the write of the leader", testapi.Write(t.Context(), config, "third"), "")
+	})
+}
+
+func TestRunnerThatStopsEndsTheLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := testapi.NewServer()
+		r := startReplica(t, server)
+
+		r.runners[0].queue.ShutDown()
+		testapi.Advance(time.Second)
+
+		testapi.CheckError(t, "Run", r.Result(), "controller webapp: its queue was shut down")
+		if got := testapi.LeaseHolder(server); got != "" {
+			t.Errorf("got the holder %q, want a released Lease", got)
+		}
 	})
 }

@@ -40,7 +40,9 @@ func ExampleNew() {
 	}
 	fmt.Println(r.CheckReadiness())
 	factory.Start(ctx)
-	r.Run(ctx)
+	if err := r.Run(ctx); err != nil {
+		log.Fatal(err)
+	}
 	// Output:
 	// the informers have not started: call Factory.Start
 	// reconciling settings

@@ -116,7 +116,7 @@ type replica struct {
 	registry prometheus.Registerer
 	debug    *explain.Handler
 	runners  []*Runner
-	tasks    []func(context.Context) // run only in the leader
+	tasks    []func(context.Context) error // run only in the leader
 }
 
 // newReplica returns a replica without controllers. Its Leases are in the namespace system.
@@ -131,18 +131,19 @@ func newReplica(t *testing.T, server http.RoundTripper, args ...string) *replica
 
 	var err error
 	config, lease := o.ClientConfig(testapi.Config(server)), o.Lease(o.Shard)
-	r.leader, err = election.New(config, election.Options{Lease: lease, LeaseDuration: o.LeaseDuration, Disabled: o.DisableLeaderElection})
+	r.leader, err = election.New(config, election.Options{
+		Lease: lease, LeaseDuration: o.LeaseDuration, ShutdownTimeout: o.ShutdownTimeout, Disabled: o.DisableLeaderElection,
+	})
 	must(t, err)
 	config.Wrap(controller.RecordWrites)
-	config.Wrap(r.leader.RejectNonLeaderWrites)
 
 	r.factory = shared.NewFactory(config, shared.FactoryOptions{
-		Namespaces: o.Namespaces, ShardLabelSelector: o.ShardLabelSelector(), Monitor: &r.monitor, IsLeader: r.leader.IsLeader,
+		Namespaces: o.Namespaces, ShardLabelSelector: o.ShardLabelSelector(), Monitor: &r.monitor, Leader: r.leader,
 	})
 	r.config = r.factory.ClientConfig()
 	r.events, err = process.NewEvents(r.config, o.Name)
 	must(t, err)
-	leases, err := election.NewLeaseClient(config, lease.Namespace)
+	leases, err := election.NewLeaseClient(r.config, lease.Namespace)
 	must(t, err)
 	r.canary = &canary.Canary{
 		Leases: leases, Name: lease.Name + "-canary",
@@ -175,8 +176,7 @@ func (r *replica) mustAdd(name string, o controller.Options, setup setupFunc) {
 	r.T.Cleanup(queue.ShutDown) // a standby never runs its queue
 	c, err := setup(scope, queue)
 	must(r.T, err)
-	runner, err := New(scope, queue, c,
-		Options{Leader: r.leader, Events: r.events.NewRecorder(scheme.Scheme), ShutdownTimeout: r.options.ShutdownTimeout})
+	runner, err := New(scope, queue, c, Options{Events: r.events.NewRecorder(scheme.Scheme), ShutdownTimeout: r.options.ShutdownTimeout})
 	must(r.T, err)
 	_, err = r.debug.Add(runner.ExplainTarget())
 	must(r.T, err)
@@ -202,7 +202,7 @@ func (r *replica) startWithContext(ctx context.Context) {
 		defer r.events.Start(ctx)()
 		r.factory.Start(context.WithoutCancel(ctx))
 
-		err := r.leader.Run(ctx, r.options.ShutdownTimeout, r.tasks...)
+		err := r.leader.Run(ctx, r.tasks...)
 
 		stopping, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()

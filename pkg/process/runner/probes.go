@@ -94,9 +94,17 @@ func (r *Runner) CheckSync() error {
 // rollout of this process.
 func (r *Runner) syncError() error {
 	for _, i := range r.required {
-		if i.Namespace() != corev1.NamespaceAll && informer.SyncError(i.Namespace(), r.required...) == nil {
+		if i.Namespace() != corev1.NamespaceAll && r.syncErrorIn(i.Namespace()) == nil {
 			return nil
 		}
 	}
-	return informer.SyncError(corev1.NamespaceAll, r.required...)
+	return r.syncErrorIn(corev1.NamespaceAll)
+}
+
+// syncErrorIn returns an error if a cache that the given namespace needs is not ready.
+func (r *Runner) syncErrorIn(namespace string) error {
+	if len(r.required) == 0 {
+		return nil // the controller's keys come from outside Kubernetes
+	}
+	return informer.SyncError(namespace, r.required...)
 }

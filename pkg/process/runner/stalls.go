@@ -11,7 +11,6 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/process/internal/stall"
 )
 
@@ -61,7 +60,7 @@ func (r *Runner) findStalls() map[stall.Stage][]cache.ObjectName {
 	queue := stall.NewQueueState(time.Now(), r.queue.Options(), entries, r.queue.Recent())
 	check := func(key cache.ObjectName, e controller.Entry, o stall.Object) {
 		// A cache that has not synced has its own alerts.
-		if stage, isStalled := stall.Check(queue, e, o); isStalled && informer.SyncError(key.Namespace, r.required...) == nil {
+		if stage, isStalled := stall.Check(queue, e, o); isStalled && r.syncErrorIn(key.Namespace) == nil {
 			stalled[stage] = append(stalled[stage], key)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
-	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 // cancelGracePeriod is how long reconciles have to return after they are canceled during the
@@ -22,26 +21,27 @@ const cancelGracePeriod = 5 * time.Second
 
 // Run runs the controller until ctx is canceled, and logs to the logger of ctx. Call it once, when
 // this process has become the leader, with a context that is canceled when the leadership ends. It
-// can be a task of election.Election.Run, or client-go's OnStartedLeading.
+// can be a task of election.Election.Run, or be called from client-go's OnStartedLeading.
 //
-// Run first calls [shared.Factory.Activate] for the controller's informers, and waits until the
+// Run first calls [shared.Scope.Activate] for the controller's informers, and waits until the
 // caches are confirmed and the event handlers have enqueued the initial list. It then starts the
 // workers.
 //
 // When ctx is canceled, Run shuts down the queue and waits for the running reconciles. It cancels
 // them if this process is no longer the leader, or shortly before Options.ShutdownTimeout expires.
 //
-// If Run cannot continue, for example because the queue was shut down, it logs the reason and
-// returns early. CheckReadiness then returns that reason.
-func (r *Runner) Run(ctx context.Context) {
+// Run returns nil after ctx is canceled. It logs and returns an error if it cannot start or
+// continue, for example because this process is not the leader or the queue was shut down.
+func (r *Runner) Run(ctx context.Context) error {
 	r.isRunCalled.Store(true)
 	err := r.run(ctx)
 	if ctx.Err() != nil {
-		err = fmt.Errorf("the context of Runner.Run has ended: %w", context.Cause(ctx))
-	} else {
-		klog.FromContext(ctx).Error(err, "Controller has stopped", "controller", r.Name())
+		r.stopErr.Store(new(fmt.Errorf("the context of Runner.Run has ended: %w", context.Cause(ctx))))
+		return nil
 	}
+	klog.FromContext(ctx).Error(err, "Controller has stopped", "controller", r.Name())
 	r.stopErr.Store(&err)
+	return err
 }
 
 // HasStarted reports whether Run has started the workers.
@@ -49,18 +49,10 @@ func (r *Runner) HasStarted() bool { return r.hasStarted.Load() }
 
 // run returns the reason why the controller has stopped.
 func (r *Runner) run(ctx context.Context) error {
-	if !r.isLeader() {
-		return errors.New("this process is not the leader: call Runner.Run only after the election, " +
-			"and pass a Fence to the LeaderElector as its Lock")
-	}
-	factories := r.scope.Factories()
-	if r.primarySource != nil {
-		factories = append(factories, r.primarySource.Scope().Factory())
-	}
-	for _, factory := range factories {
-		if !factory.Activate() {
-			return errors.New("a Factory is still a standby: set FactoryOptions.IsLeader to the IsLeader method of Options.Leader")
-		}
+	// Waiting for the election instead would hide an elector that does not use the Fence.
+	if !r.scope.Activate() || r.primarySource != nil && !r.primarySource.Scope().Activate() {
+		return fmt.Errorf("controller %s: this process is not the leader: call Runner.Run only after the election, "+
+			"and pass a Fence to the LeaderElector as its Lock", r.Name())
 	}
 	if !poll(ctx, func() bool { return r.CheckSync() == nil }) {
 		return ctx.Err()
@@ -82,7 +74,7 @@ func (r *Runner) run(ctx context.Context) error {
 	if err := r.runWorkers(ctx); err != nil {
 		return err
 	}
-	return errors.New("its queue was shut down")
+	return fmt.Errorf("controller %s: its queue was shut down", r.Name())
 }
 
 // runWorkers processes the queue until ctx is canceled, and then waits for the running reconciles.
@@ -121,7 +113,7 @@ func (r *Runner) reconcile(ctx context.Context, key cache.ObjectName) (controlle
 	if !r.isLeader() {
 		return controller.Result{}, errors.New("leader election lost")
 	}
-	if err := informer.SyncError(key.Namespace, r.required...); err != nil {
+	if err := r.syncErrorIn(key.Namespace); err != nil {
 		return controller.Result{RequeueAfter: time.Second, Reason: err.Error()}, nil
 	}
 	return r.reconcileFunc(ctx, key)

@@ -40,7 +40,7 @@ func startBusyLeader(t *testing.T, server *testapi.Server, args ...string) *busy
 		l.started.Add(1)
 		return controller.Result{RequeueAfter: 100 * time.Millisecond}, nil
 	})
-	l.tasks = append(l.tasks, func(ctx context.Context) { _ = waitForCancel(ctx) })
+	l.tasks = append(l.tasks, waitForCancel)
 	l.start()
 	return l
 }

@@ -30,7 +30,7 @@ func TestFinalizerOfUndecodable(t *testing.T) {
 	scope := factory.NewScope(f.Context())
 	routes := shared.Namespaced[*networking.ApplicationRoute](scope, applicationroute.Resource, shared.Options{})
 	factory.Start(t.Context())
-	informer.WaitForCacheSync(t.Context(), factory.Informers()...)
+	f.Must(scope.WaitForCacheSync(t.Context()))
 	_, err = listers.NewApplicationRouteLister(routes.GetIndexer()).ApplicationRoutes(f.Namespace).Get("bad")
 	undecodable, is := errors.AsType[*informer.UndecodableError](err)
 	if !is {

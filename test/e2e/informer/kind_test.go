@@ -47,6 +47,6 @@ func TestGoTypeWithTheResourceOfAnotherKind(t *testing.T) {
 		return e2e.Contains(fmt.Sprint(err), "the kind WebApp", "the kind ApplicationRoute")
 	})
 	f.Check("the number of objects of the wrong kind", e2e.Equal(len(wrong.GetIndexer().List()), 0))
-	informer.WaitForCacheSync(t.Context(), right.Informers()[0], slim.Informers()[0])
+	f.Must(informer.WaitForCacheSync(t.Context(), right.Informers()[0], slim.Informers()[0]))
 	f.Check("the number of objects of the right kind", e2e.Equal(len(right.GetIndexer().List())+len(slim.GetIndexer().List()), 2))
 }

@@ -159,7 +159,7 @@ func checkPartialObject(t *testing.T, f *e2e.Fixture, mapping *meta.RESTMapping,
 	must(err)
 	stopped := informers[0].Start(ctx)
 	t.Cleanup(func() { <-stopped })
-	informer.WaitForCacheSync(ctx, informers...)
+	f.Must(informer.WaitForCacheSync(ctx, informers...))
 	partial := informers[0].Item(cache.MetaObjectToName(o))
 
 	for _, method := range []string{"Update", "UpdateStatus"} {

@@ -50,7 +50,7 @@ func TestReadYourWrites(t *testing.T) {
 	namespaceResource := corev1.SchemeGroupVersion.WithResource("namespaces")
 	namespaces := shared.ClusterWide[*corev1.Namespace](scope, namespaceResource, shared.Options{})
 	factory.Start(ctx)
-	informer.WaitForCacheSync(ctx, factory.Informers()...)
+	f.Must(scope.WaitForCacheSync(ctx))
 
 	kube := kubernetes.NewForConfigOrDie(factory.ClientConfig())
 	client, dryRun := kube.CoreV1().ConfigMaps(f.Namespace), []string{metav1.DryRunAll}
@@ -136,7 +136,7 @@ func TestEvictionCountsAsDelete(t *testing.T) {
 			podResource := corev1.SchemeGroupVersion.WithResource("pods")
 			pods := shared.Namespaced[*corev1.Pod](factory.NewScope(f.Context()), podResource, shared.Options{})
 			factory.Start(ctx)
-			informer.WaitForCacheSync(ctx, factory.Informers()...)
+			f.Must(pods.Scope().WaitForCacheSync(ctx))
 			config := factory.ClientConfig()
 			config.ContentType = contentType
 			client := kubernetes.NewForConfigOrDie(config).PolicyV1().RESTClient()

@@ -131,7 +131,7 @@ func TestResponsesAreLimitedButWatchesAreNot(t *testing.T) {
 	client := kubernetes.NewForConfigOrDie(m.Config).CoreV1().ConfigMaps(f.Namespace)
 
 	_, err = client.List(t.Context(), metav1.ListOptions{})
-	f.Check("the whole list", e2e.Contains(fmt.Sprint(err), "the response exceeds 8388608 bytes: set ListOptions.Limit"))
+	f.Check("the whole list", e2e.Contains(fmt.Sprint(err), "the response exceeds 8388608 bytes: set a lower ListOptions.Limit"))
 	_, err = client.List(t.Context(), metav1.ListOptions{Limit: count / 2})
 	f.Check("a page", err)
 

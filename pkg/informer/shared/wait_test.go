@@ -1,0 +1,92 @@
+package shared
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
+)
+
+var configMapResource = corev1.SchemeGroupVersion.WithResource("configmaps")
+
+// fakeLeader leads while it is true. The tests of package runner use a real election, with its fence.
+type fakeLeader struct{ atomic.Bool }
+
+func (l *fakeLeader) IsLeader() bool                                               { return l.Load() }
+func (*fakeLeader) RejectNonLeaderWrites(next http.RoundTripper) http.RoundTripper { return next }
+
+func TestInvalidRequestNeverCountsAsSynced(t *testing.T) {
+	for want, o := range map[string]Options{
+		"dta": {Fields: []string{"dta"}}, "LabelSelector": {LabelSelector: "a: b"}, "FieldSelector": {FieldSelector: "a: b"},
+	} {
+		runInBubble(t, want, func(t *testing.T) {
+			f := NewFactory(testapi.Config(testapi.NewServer()), FactoryOptions{Leader: &fakeLeader{}})
+			scope := f.NewScope(t.Context())
+			Namespaced[*corev1.ConfigMap](scope, configMapResource, Options{})
+			invalid := Namespaced[*corev1.ConfigMap](scope, configMapResource, o)
+			f.Start(t.Context())
+
+			testapi.CheckError(t, "the wait of the scope", scope.WaitForCacheSync(t.Context()), want)
+			testapi.CheckError(t, "the wait for its informers", informer.WaitForCacheSync(t.Context(), invalid.Informers()...), "Scope.Err")
+			testapi.CheckError(t, "SyncError", informer.SyncError("", invalid.Informers()...), "Scope.Err")
+		})
+	}
+}
+
+func TestWaitForCacheSyncConfirmsEachClusterAfterTheElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, server := &fakeLeader{}, testapi.NewServer()
+		server.Put(t, "configmaps", testapi.ConfigMap("prod", "listed"))
+		server.Hang(func(r testapi.Request) bool { return r.IsWatch })
+		scope := NewFactory(testapi.Config(testapi.NewServer()), FactoryOptions{Leader: leader}).NewScope(t.Context())
+		east := NewFactory(testapi.Config(server), FactoryOptions{Cluster: "east", Leader: leader})
+		configMaps := Namespaced[*corev1.ConfigMap](scope.In(east), configMapResource, Options{})
+		east.Start(t.Context())
+		waiting := testapi.Start(t.Context(), t, scope.WaitForCacheSync)
+		testapi.CheckError(t, "the wait of a standby", waiting.Result(), testapi.ErrRunning.Error())
+		server.Put(t, "configmaps", testapi.ConfigMap("prod", "missed"))
+
+		leader.Store(true)
+		<-waiting.Done
+
+		testapi.CheckError(t, "the wait of the leader", waiting.Result(), "")
+		if got := configMaps.GetIndexer().ListKeys(); len(got) != 2 {
+			t.Errorf("got the keys %q, want also the object that the watch has missed", got)
+		}
+	})
+}
+
+func TestWaitForCacheSyncSaysWhyItHasEnded(t *testing.T) {
+	for ending, want := range map[string]string{"wait": "configmaps has not synced", "scope": "has stopped", "factory": "has stopped"} {
+		runInBubble(t, ending, func(t *testing.T) {
+			soon, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			contexts := map[string]context.Context{"wait": t.Context(), "scope": t.Context(), "factory": t.Context()}
+			contexts[ending] = soon
+			server := testapi.NewServer()
+			server.Reject(func(testapi.Request) bool { return true })
+			f := NewFactory(testapi.Config(server), FactoryOptions{})
+			scope := f.NewScope(contexts["scope"])
+			Namespaced[*corev1.ConfigMap](scope, configMapResource, Options{})
+			f.Start(contexts["factory"])
+
+			for _, when := range []string{"a running wait", "a later wait"} {
+				err := scope.WaitForCacheSync(contexts["wait"])
+
+				testapi.CheckError(t, when, err, want)
+				if ending == "wait" && !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("%s: got %v, want the error of its context", when, err)
+				}
+				synctest.Wait()
+			}
+		})
+	}
+}
