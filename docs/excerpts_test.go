@@ -13,7 +13,8 @@ import (
 func TestExcerptsMatchTheExamples(t *testing.T) {
 	sources := read(t, "../examples/*.go") + read(t, "../examples/*/main.go") + read(t, "../examples/*/sweep_test.go") +
 		read(t, "../examples/billing/*.go") + read(t, "../pkg/controller/reconcile/child/recipes_system_test.go") +
-		read(t, "../pkg/controller/applicationroute/dependencies.go") + read(t, "../pkg/process/*/example_test.go")
+		read(t, "../pkg/controller/applicationroute/dependencies.go") + read(t, "../pkg/process/*/example_test.go") +
+		read(t, "../test/e2e/migrate/registry_test.go")
 	for _, page := range []string{
 		"tutorials/*.md", "guides/by-hand.md", "guides/caches.md", "guides/children.md", "guides/deploy-an-operator.md",
 		"guides/embed.md", "guides/external-system.md", "guides/platforms.md", "guides/sweep.md",

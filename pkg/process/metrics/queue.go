@@ -46,7 +46,7 @@ func NewQueueRecorder(name string) *QueueRecorder {
 // o.OnReconcile is set, it is still called.
 func (m *QueueRecorder) Instrument(o controller.Options) controller.Options {
 	if o.MetricsProvider == nil {
-		o.MetricsProvider = workqueueProvider{promauto.With(m.registry)}
+		o.MetricsProvider = NewWorkqueueProvider(m.registry)
 	}
 	onReconcile := o.OnReconcile
 	o.OnReconcile = func(outcome controller.Outcome) {

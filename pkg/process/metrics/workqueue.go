@@ -6,8 +6,13 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-// workqueueProvider implements workqueue.MetricsProvider. It creates the metrics that client-go's
-// workqueue asks for, with the same names that Kubernetes components use.
+// NewWorkqueueProvider returns a provider that registers the workqueue_* metrics of client-go's
+// workqueues in registerer, with the same names that Kubernetes components use. Use it for a
+// workqueue with your own type of keys. Each queue needs its own name, or its constructor panics.
+func NewWorkqueueProvider(registerer prometheus.Registerer) workqueue.MetricsProvider {
+	return workqueueProvider{promauto.With(registerer)}
+}
+
 type workqueueProvider struct{ factory promauto.Factory }
 
 func (p workqueueProvider) NewDepthMetric(queue string) workqueue.GaugeMetric {
