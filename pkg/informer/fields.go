@@ -71,6 +71,7 @@ func (d *decoder) trimAnnotations(o Object) {
 
 // omits reports whether Options.Fields leaves out anything at or below a path.
 func (d *decoder) omits(path string) bool {
+	path = strings.NewReplacer("['", ".", "']", "").Replace(path)
 	key, isAnnotation := strings.CutPrefix(path, annotationsPath+".")
 	switch {
 	case d.mask != nil && path == generateNamePath:

@@ -12,7 +12,7 @@ import (
 
 // These quotations from the documentation of package child are the only excuses for a finding.
 const (
-	limitConflict         = "A conflict outside the table above stays Invalid"
+	limitConflict         = "A conflict outside the table of mutually exclusive fields stays Invalid"
 	limitRemovedEmptyList = "does not restore a configured empty list that another writer has removed"
 	limitOwnedEmptyList   = "sends a request on every call if another writer owns a configured empty list"
 	limitStringData       = "does not revert a key of a Secret that another writer has applied as stringData"
@@ -23,7 +23,8 @@ const (
 
 func TestLimitsAreDocumented(t *testing.T) {
 	comment := strings.ReplaceAll(e2e.ReadFile(t, "../../../pkg/controller/reconcile/child/doc.go"), "//", "")
-	documentation := strings.Join(strings.Fields(comment), " ")
+	reference := e2e.ReadFile(t, "../../../docs/reference/controller.md")
+	documentation := strings.Join(strings.Fields(comment+reference), " ")
 	for _, limit := range []string{limitConflict, limitRemovedEmptyList, limitOwnedEmptyList, limitStringData,
 		limitDroppedValue, limitAtomic, limitOrder} {
 		if !strings.Contains(documentation, limit) {

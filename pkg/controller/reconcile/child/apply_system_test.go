@@ -347,7 +347,7 @@ func TestRevertsOfAContestedFieldAreRateLimited(t *testing.T) {
 func TestChildFollowsItsOwnersShard(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, deployments)
-	f.set.SetRetain([][]string{{"spec", "replicas"}})
+	f.set.SetRetain([]string{"spec.replicas"})
 	created := f.mustApply(deployment)
 	withoutReplicas := strings.Replace(deployment, "replicas: 3", "", 1)
 	moveTo := func(shard string) {

@@ -67,36 +67,13 @@
 //   - Apply removes only the fields that it has applied. If a child was written with a create or
 //     an update request, its fields stay when they are no longer configured.
 //     docs/guides/children.md shows how to transfer these fields to Apply.
-//   - Only Apply, Create and Prune update an owner reference to a new API version. Keep serving the
-//     old version until one of them has processed every child. Otherwise the garbage collector
-//     never deletes the remaining children.
 //   - Apply uses managedFields to detect drift (changes that other writers make to the configured
 //     fields). If the informer uses informer.StripManagedFields, Apply sends a request on every
 //     call, so use [NewTrimmer] instead. Apply does not revert the reordering of a list, or the
 //     changes of a mutating webhook.
-//   - A conflict outside the table above stays Invalid until a person resolves it. So does any
-//     conflict in a typed child of more than 256 KiB.
-//   - Apply returns Invalid for an existing object with more than 512 KiB of managedFields.
-//   - Like any apply, Apply replaces an atomic list or map as a whole, and removes a list item that
-//     is no longer configured together with the fields that other writers set in the item.
-//   - Apply does not restore a configured empty list that another writer has removed.
-//   - Apply does not restore a value that the API server itself has dropped, such as a Service's
-//     sessionAffinityConfig while its sessionAffinity was None.
-//   - Apply does not revert a key of a Secret that another writer has applied as stringData.
-//   - Apply sends a request on every call if another writer owns a configured empty list, as after
-//     a restore from a backup. Omit empty lists from the configuration.
 //   - Apply stores a SHA-256 hash of the configuration in an annotation. Anyone who can read the
 //     metadata of a Secret can use that hash to test guesses of the Secret's data.
-//   - Apply slows down its reverts of a field that another writer keeps changing. It counts the
-//     reverts in memory, so a restart resets the count. A writer that waits 10 minutes between
-//     changes is reverted every time.
-//   - Apply does not slow down when it recreates a child that another writer keeps deleting. The
-//     controller's queue handles this case as a hot loop (see controller.Loop).
-//   - If an owner is deleted and the cache does not show the deletion yet, each child can be
-//     created one more time. The garbage collector then deletes that child. A Set remembers the
-//     children that it created only for the 1,000 most recent owners.
-//   - If another writer deletes a child, Apply considers the child up to date until the watch
-//     delivers the deletion.
 //   - Only Apply moves a child to its owner's new shard. If you rely on List or Prune for children
 //     that you do not apply on every reconcile, do not set shared.Options.Sharded for their kind.
+//   - docs/reference/controller.md lists the rarer limits.
 package child

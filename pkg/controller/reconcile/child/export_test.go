@@ -27,4 +27,4 @@ func NewSetOn[T, O informer.Type, C Client[T]](kind schema.GroupVersionKind, own
 }
 
 func (s *Set[T]) SetEvents(events record.EventRecorder) { s.owner.events = events }
-func (s *Set[T]) SetRetain(paths [][]string)            { s.options.Retain = paths }
+func (s *Set[T]) SetRetain(paths []string)              { s.options.Retain = paths }

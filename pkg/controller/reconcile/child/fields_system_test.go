@@ -44,7 +44,7 @@ func TestSetWorksOnACacheWithFewFields(t *testing.T) {
 		shared.Options{Fields: []string{"metadata.name"}})
 	set := child.NewSet(child.NewOwner(owners, "ServiceAccount", queue, nil, fieldManager), deployments,
 		kubernetes.NewForConfigOrDie(config).AppsV1().Deployments,
-		child.Options{Informer: shared.Options{Fields: []string{"spec.replicas"}}, Retain: [][]string{{"spec", "replicas"}}})
+		child.Options{Informer: shared.Options{Fields: []string{"spec.replicas"}}, Retain: []string{"spec.replicas"}})
 	mustSucceed(t, scope.Err())
 	startInformers(t, factory)
 	client := f.kube.AppsV1().Deployments(f.owner.Namespace)
@@ -128,11 +128,23 @@ func TestRetainedFieldMustBeCached(t *testing.T) {
 	scope, owner := setUpOwner[object](t, "Widget")
 
 	child.NewSet(owner, secrets, fake.NewClientset().CoreV1().Secrets,
-		child.Options{Informer: shared.Options{Fields: []string{"type"}}, Retain: [][]string{{"data", "tls.key"}}})
+		child.Options{Informer: shared.Options{Fields: []string{"type"}}, Retain: []string{"data['tls.key']"}})
 
-	const want = "Options.Retain: the informer for secrets does not cache data.tls.key: extend its option Fields"
+	const want = "Options.Retain: the informer for secrets does not cache data['tls.key']: extend its option Fields"
 	if err := scope.Err(); !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("got the error %v, want %s", err, want)
+	}
+}
+
+func TestRetainRefusesAMalformedPath(t *testing.T) {
+	for _, path := range []string{"", ".type", "data[key]", "spec.ports[0].port", "metadata.annotations.example.com/team"} {
+		scope, owner := setUpOwner[object](t, "Widget")
+
+		child.NewSet(owner, secrets, fake.NewClientset().CoreV1().Secrets, child.Options{Retain: []string{path}})
+
+		if err := scope.Err(); !strings.Contains(fmt.Sprint(err), "is no path") {
+			t.Errorf("%q: got the error %v, want one that shows the syntax", path, err)
+		}
 	}
 }
 
@@ -141,7 +153,7 @@ func TestRetainedAnnotationMustBeCached(t *testing.T) {
 		scope, owner := setUpOwner[object](t, "Widget")
 
 		child.NewSet(owner, secrets, fake.NewClientset().CoreV1().Secrets,
-			child.Options{Informer: shared.Options{Fields: []string{field}}, Retain: [][]string{{"metadata", "annotations", "a.b/c"}}})
+			child.Options{Informer: shared.Options{Fields: []string{field}}, Retain: []string{"metadata.annotations['a.b/c']"}})
 
 		if err := scope.Err(); (err != nil) != wantError {
 			t.Errorf("with the field %s: got the error %v, want an error: %t", field, err, wantError)
