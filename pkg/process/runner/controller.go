@@ -26,7 +26,8 @@ type Controller struct {
 	// Reconcile is required.
 	Reconcile controller.ReconcileFunc
 	// Pausable lets users pause a primary object with the annotation steadwatch.tejo.dev/paused,
-	// which the informer's Fields and Transform must keep. See [Controller.SkipPaused].
+	// which the informer's Fields and Transform must keep. The Runner skips the reconciles of such
+	// an object unless it is being deleted, and confirms the pause in an Event.
 	//
 	// Do not set it for a controller that enforces a policy. Everyone who can edit an object could
 	// then hide the object from the controller.
@@ -53,5 +54,6 @@ type Primary interface {
 	Options() shared.Options
 	Scope() *shared.Scope
 	Informers() []*informer.Informer
+	GetIndexer() cache.Indexer
 	AddEventHandler(cache.ResourceEventHandler)
 }

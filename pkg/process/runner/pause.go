@@ -2,7 +2,6 @@ package runner
 
 import (
 	"context"
-	"errors"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,29 +13,29 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/internal/cached"
 )
 
-// SkipPaused wraps Reconcile, so that it skips the objects for which [apis.IsPaused] is true.
-// If Pausable is false, it returns Reconcile unchanged. A Runner and the test fixture call it for
-// you. c must pass Validate.
+// skipPaused wraps Reconcile, so that it skips the objects for which [apis.IsPaused] is true.
+// If Pausable is false, it returns Reconcile unchanged. c must pass Validate.
 //
 // The first skipped reconcile confirms the pause in an Event with the reason ReconcilePaused, which
 // contains the given name of the controller. An object in another cluster gets no Event.
-func (c Controller) SkipPaused(name string, events record.EventRecorder) controller.ReconcileFunc {
+func (c Controller) skipPaused(name string, events record.EventRecorder) controller.ReconcileFunc {
 	if !c.Pausable {
 		return c.Reconcile
 	}
 	primary := c.Primary.Informers()
 	var confirmed sync.Map // maps the key of each paused object that got its Event to the UID
 	return func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
-		o := cachedObject(primary, key)
+		o := cached.Object(c.Primary.GetIndexer(), key)
 		if o == nil || !apis.IsPaused(o) {
 			confirmed.Delete(key)
 			return c.Reconcile(ctx, key)
 		}
 		if previous, _ := confirmed.Swap(key, o.GetUID()); previous != o.GetUID() && primary[0].Cluster() == "" {
 			reference := &corev1.ObjectReference{
-				APIVersion: primary[0].Resource().GroupVersion().String(), Kind: kindOf(o, ""),
+				APIVersion: primary[0].Resource().GroupVersion().String(), Kind: kindOf(o.(informer.Object), ""),
 				Namespace: key.Namespace, Name: key.Name, UID: o.GetUID(),
 			}
 			events.Event(reference, corev1.EventTypeNormal, "ReconcilePaused",
@@ -44,24 +43,6 @@ func (c Controller) SkipPaused(name string, events record.EventRecorder) control
 		}
 		return controller.Result{Reason: "paused"}, nil
 	}
-}
-
-// cachedObject returns the cached object with the given key, or nil. For an undecodable object, it
-// returns the error, which contains the object's current metadata.
-func cachedObject(informers []*informer.Informer, key cache.ObjectName) informer.Object {
-	for _, i := range informers {
-		if i.Namespace() != corev1.NamespaceAll && i.Namespace() != key.Namespace {
-			continue
-		}
-		item, _, err := i.GetIndexer().GetByKey(key.String())
-		if undecodable, ok := errors.AsType[*informer.UndecodableError](err); ok {
-			return undecodable
-		}
-		// Ignore other errors. The reconcile gets the same error from its lister and handles it.
-		o, _ := item.(informer.Object)
-		return o
-	}
-	return nil
 }
 
 // pauseHandler returns an event handler that enqueues an object when it is paused or unpaused. The

@@ -11,6 +11,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/internal/cached"
 	"github.com/steadwatch/steadwatch/pkg/process/internal/stall"
 )
 
@@ -22,9 +23,11 @@ const (
 // recordProgress returns a reconcile function that calls next, and records which spec it has seen.
 func (r *Runner) recordProgress(next controller.ReconcileFunc) controller.ReconcileFunc {
 	return func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
-		var reconciled metav1.Object // stays nil if next panics
+		var o, reconciled metav1.Object // reconciled stays nil if next panics
 		defer func() { r.progress.RecordReconcile(reconciled) }()
-		o := cachedObject(r.primary, key)
+		if r.primarySource != nil {
+			o = cached.Object(r.primarySource.GetIndexer(), key)
+		}
 		result, err := next(ctx, key)
 		reconciled = o
 		return result, err

@@ -9,11 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/tools/record"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+	"github.com/steadwatch/steadwatch/pkg/internal/cached"
 	"github.com/steadwatch/steadwatch/pkg/internal/writes"
 	"github.com/steadwatch/steadwatch/pkg/manager"
 )
@@ -40,9 +41,13 @@ func NewFixture(t testing.TB, setup manager.SetupFunc) *Fixture {
 	if err := errors.Join(cmp.Or(err, c.Validate()), scope.Err(), queue.Validate()); err != nil {
 		t.Fatalf("set up the controller: %v", err)
 	}
-	skipPaused := c.SkipPaused("test", &record.FakeRecorder{})
 	reconcile := func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
-		return skipPaused(writes.ResetFailures(ctx), key)
+		if c.Pausable {
+			if o := cached.Object(c.Primary.GetIndexer(), key); o != nil && apis.IsPaused(o) {
+				return controller.Result{Reason: "paused"}, nil
+			}
+		}
+		return c.Reconcile(writes.ResetFailures(ctx), key)
 	}
 	return &Fixture{Reconcile: reconcile, t: t, scope: scope}
 }
@@ -59,11 +64,11 @@ func (f *Fixture) AddToCache(resource schema.GroupVersionResource, object inform
 			continue
 		}
 		found = true
-		cached, err := i.AsCached(object)
+		stored, err := i.AsCached(object)
 		if err != nil {
 			f.t.Fatal(err)
 		}
-		if err := i.GetIndexer().Add(cached); err != nil {
+		if err := i.GetIndexer().Add(stored); err != nil {
 			f.t.Fatal(err)
 		}
 	}
