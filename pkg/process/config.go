@@ -13,30 +13,27 @@ import (
 )
 
 // LoadConfig returns the client config for the process's own cluster. It copies o.Config if that is
-// set, and loads the kubeconfig otherwise. In both cases it applies [Options.ClientConfig]. It also
-// sets o.LeaderElectionNamespace if that field is empty.
+// set, and loads the kubeconfig otherwise. In both cases it applies [Options.ClientConfig].
 //
 // The clients that are built from the result share a connection with each other, but not with the
 // rest of the program. When a request for a Lease fails and closes that connection, all of them
 // therefore leave the failing API server. See [election.NewLeaseClient].
 func (o *Options) LoadConfig() (*rest.Config, error) {
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath = o.Kubeconfig
-	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, nil)
-	// The error is ignored. There is no namespace without a kubeconfig or a pod, and ClientConfig
-	// below reports all other errors.
-	namespace, _, _ := loader.Namespace()
-	o.LeaderElectionNamespace = cmp.Or(o.LeaderElectionNamespace, namespace, "default")
-
 	config := o.Config
 	if config == nil {
 		var err error
-		if config, err = loader.ClientConfig(); err != nil {
+		if config, err = o.kubeconfig().ClientConfig(); err != nil {
 			return nil, fmt.Errorf("load --kubeconfig: %w", err)
 		}
 	}
 	config = o.ClientConfig(config)
 	return config, useOwnTransport(config)
+}
+
+func (o *Options) kubeconfig() clientcmd.ClientConfig {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath = o.Kubeconfig
+	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, nil)
 }
 
 // ClientConfig returns a copy of config that is limited to o.QPS requests per second, if that is

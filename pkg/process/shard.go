@@ -46,12 +46,17 @@ func (o *Options) MetricLabels() map[string]string {
 }
 
 // Lease returns the namespace and name of the leader election Lease for the given shard. Pass
-// o.Shard for the Lease of this process. Call LoadConfig first, which defaults the namespace.
+// o.Shard for the Lease of this process. If o.LeaderElectionNamespace is empty, Lease reads the
+// namespace of the kubeconfig or of the pod.
 func (o *Options) Lease(shard string) cache.ObjectName {
-	if isNamedShard(shard) {
-		return cache.NewObjectName(o.LeaderElectionNamespace, o.Name+"-shard-"+shard)
+	namespace, name := o.LeaderElectionNamespace, o.Name
+	if namespace == "" {
+		namespace, _, _ = o.kubeconfig().Namespace() // LoadConfig reports an invalid kubeconfig
 	}
-	return cache.NewObjectName(o.LeaderElectionNamespace, o.Name)
+	if isNamedShard(shard) {
+		name += "-shard-" + shard
+	}
+	return cache.NewObjectName(cmp.Or(namespace, "default"), name)
 }
 
 // Selection returns the flags that decide which objects this process reconciles, in a form that

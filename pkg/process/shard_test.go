@@ -91,3 +91,15 @@ func TestLeaseLabels(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaseIsInTheNamespaceOfTheKubeconfigWithoutLoadConfig(t *testing.T) {
+	dir := t.TempDir()
+	writeFiles(t, dir, map[string][]byte{"kubeconfig": []byte(`
+current-context: test
+contexts: [{name: test, context: {cluster: test, namespace: team}}]
+clusters: [{name: test, cluster: {server: "https://localhost"}}]`)})
+
+	if got := (&Options{Name: "test", Kubeconfig: dir + "/kubeconfig"}).Lease("").String(); got != "team/test" {
+		t.Errorf("got the Lease %s, want team/test", got)
+	}
+}

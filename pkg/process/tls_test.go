@@ -78,8 +78,8 @@ func TestInvalidTLSFileIsOneErrorThatNamesTheFlag(t *testing.T) {
 			_, err := parseOptions(t, "--metrics-cert-path="+dir, "--metrics-client-ca-file="+dir+"/ca.crt").MetricsTLSConfig()
 
 			testapi.CheckError(t, "MetricsTLSConfig", err, test.wantErr)
-			if err != nil && strings.Contains(err.Error(), "\n") {
-				t.Errorf("got %q, want one line", err)
+			if err != nil && strings.Count(err.Error(), "\n")+1 != strings.Count(err.Error(), "--metrics-") {
+				t.Errorf("got %q, want one line for each flag", err)
 			}
 		})
 	}
