@@ -67,7 +67,7 @@ func up(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("The control plane is running. Stop it with \"make down\". To use it:\n\n"+
+	fmt.Printf("The control plane is running. Stop it with \"make down\" or \"controlplane down\". To use it:\n\n"+
 		"  export KUBECONFIG=%s\n", cp.KubeconfigFile())
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,12 +16,13 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
+	"github.com/steadwatch/steadwatch/pkg/canary"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 	"github.com/steadwatch/steadwatch/pkg/process/election"
 )
 
-// This example runs a task in the leader. The task fails, which ends the leadership.
+// This example runs a task and a canary in the leader. The task fails, which ends the leadership.
 func ExampleNew() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -47,10 +49,18 @@ func run(ctx context.Context, config *rest.Config) error {
 		return nil
 	}
 
+	mux := http.NewServeMux()
+	leases, err := election.NewLeaseClient(factory.ClientConfig(), "system")
+	if err != nil {
+		return err
+	}
+	watches := &canary.Canary{Leases: leases, Name: "example-canary", OnMissed: factory.CheckConsistency}
+	mux.Handle("/healthz", canary.Healthz(leader.LivenessChecks(canary.Check{Name: "watches", Check: watches.Check})...))
+
 	release := leader.Start(ctx)
 	defer release()
 	factory.Start(context.Background()) // the informers must outlast the last reconcile
-	return leader.Run(ctx, task)
+	return leader.Run(ctx, task, watches.Run)
 }
 
 // This example adds a Fence to a program that runs client-go's LeaderElector itself.
