@@ -22,9 +22,10 @@ const (
 // pageSize holds the number of objects that a list requests at a time.
 type pageSize struct {
 	limit int64 // the size of the next page
-	// ceiling is the size to which later pages can grow. It shrinks together with limit, down to
-	// client-go's page size, so that pages do not grow back to a size that has failed.
+	// ceiling is the size to which later pages can grow.
 	ceiling int64
+	// hasSucceeded is true once a page of the list has arrived.
+	hasSucceeded bool
 }
 
 // firstPageSize returns the size for the first page of a list of about expected objects.
@@ -40,7 +41,7 @@ func (c Client) firstPageSize(expected int) pageSize {
 // scales the size so that the next page takes about pageDuration.
 func (p pageSize) afterSuccess(took time.Duration) pageSize {
 	growth := min(pageDuration.Seconds()/took.Seconds(), maxPageGrowth)
-	p.limit = min(int64(float64(p.limit)*growth)+1, p.ceiling)
+	p.limit, p.hasSucceeded = min(int64(float64(p.limit)*growth)+1, p.ceiling), true
 	return p
 }
 
@@ -60,6 +61,12 @@ func (p pageSize) afterError(received int64, err error, isRepeated bool) pageSiz
 	return p.shrinkTo(max(p.limit/10, min(p.limit, clientGoPageSize)))
 }
 
+// shrinkTo returns p with a lower limit. The first page can have failed because of an outage, so
+// the pages can grow back once. If a later page fails, they stay small.
 func (p pageSize) shrinkTo(limit int64) pageSize {
-	return pageSize{limit: limit, ceiling: min(p.ceiling, max(limit, clientGoPageSize))}
+	p.limit = limit
+	if p.hasSucceeded {
+		p.ceiling = min(p.ceiling, max(limit, clientGoPageSize))
+	}
+	return p
 }

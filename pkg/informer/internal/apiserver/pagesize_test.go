@@ -71,7 +71,8 @@ func (s *pagingServer) wantListWithin(t *testing.T, resource schema.GroupResourc
 
 var pods = schema.GroupResource{Resource: "pods"}
 
-// If client-go's pages of 500 objects work, a list costs at most three failed requests more than with those pages.
+// If client-go's pages of 500 objects work, a list costs at most five failed requests, their backoff and one repeated page
+// more than with those pages.
 func TestListEndsIfOnlySmallPagesWork(t *testing.T) {
 	const timePerObject = 4 * time.Millisecond
 	for seed := range uint64(50) {
@@ -86,16 +87,30 @@ func TestListEndsIfOnlySmallPagesWork(t *testing.T) {
 				return time.Duration(objects) * timePerObject, http.StatusOK
 			}}
 
-			server.wantListWithin(t, pods, time.Duration(server.objects)*timePerObject+3*failsAfter+14*baseRetryDelay)
+			server.wantListWithin(t, pods, time.Duration(server.objects+largestPage)*timePerObject+5*failsAfter+time.Minute)
 		})
 	}
 }
 
-// One timeout makes the pages small, and each request then waits in the API server's queue.
+func TestPagesGrowBackAfterAnOutage(t *testing.T) {
+	for code, failures := range map[int]int{http.StatusGatewayTimeout: 1, http.StatusServiceUnavailable: 3} {
+		server := &pagingServer{objects: 100_000}
+		server.admit = func(int) (time.Duration, int) {
+			if len(server.limits) <= failures {
+				return time.Second, code
+			}
+			return time.Second, http.StatusOK
+		}
+
+		server.wantListWithin(t, pods, 30*time.Second)
+	}
+}
+
+// A timeout of the second page makes the pages small, and each request then waits in the API server's queue.
 func TestPagesGrowAgainIfTheListOutlastsACompaction(t *testing.T) {
-	server := &pagingServer{objects: 50_000}
+	server := &pagingServer{objects: 100_000}
 	server.admit = func(int) (time.Duration, int) {
-		if len(server.limits) == 1 {
+		if len(server.limits) == 2 {
 			return time.Second, http.StatusGatewayTimeout
 		}
 		return 12 * time.Second, http.StatusOK
