@@ -13,12 +13,14 @@ import (
 )
 
 // LoadConfig returns the client config for the process's own cluster. It copies o.Config if that is
-// set, and loads the kubeconfig otherwise. In both cases it applies [Options.ClientConfig].
+// set, and loads the kubeconfig otherwise. In both cases it applies [Options.ClientConfig]. It also
+// sets o.LeaderElectionNamespace if that field is empty.
 //
 // The clients that are built from the result share a connection with each other, but not with the
 // rest of the program. When a request for a Lease fails and closes that connection, all of them
 // therefore leave the failing API server. See [election.NewLeaseClient].
 func (o *Options) LoadConfig() (*rest.Config, error) {
+	o.LeaderElectionNamespace = o.Lease(o.Shard).Namespace
 	config := o.Config
 	if config == nil {
 		var err error

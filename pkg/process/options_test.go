@@ -218,7 +218,7 @@ func TestLoadConfig(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if diff := cmp.Diff(test.want, result{config.Host, config.UserAgent, o.Lease("").Namespace}); diff != "" {
+			if diff := cmp.Diff(test.want, result{config.Host, config.UserAgent, o.LeaderElectionNamespace}); diff != "" {
 				t.Errorf("config (-want +got):\n%s", diff)
 			}
 			if config == test.config {
