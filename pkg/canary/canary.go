@@ -36,6 +36,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
+	"github.com/steadwatch/steadwatch/pkg/internal/await"
 	"github.com/steadwatch/steadwatch/pkg/internal/logfilter"
 )
 
@@ -123,10 +124,8 @@ func (c *Canary) checkDelivery(ctx context.Context, timeout time.Duration) {
 	} else if ctx.Err() == nil && c.writeLog.Failure(err) {
 		logger.Error(err, "Cannot write the canary Lease, so watches are not tested", "lease", c.Name)
 	}
-	select {
-	case <-ctx.Done():
+	if !await.Delay(ctx, timeout) {
 		return
-	case <-time.After(timeout):
 	}
 
 	missing := c.missingFor()

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/internal/await"
 )
 
 // assemblyGracePeriod is how long CheckReadiness waits for a call that might be about to happen,
@@ -40,7 +41,7 @@ func (r *Runner) CheckReadiness() error {
 	ctx, cancel := context.WithTimeout(context.Background(), assemblyGracePeriod)
 	defer cancel()
 	var err error
-	poll(ctx, func() bool {
+	await.Condition(ctx, func() bool {
 		err = r.assemblyError()
 		return err == nil
 	})

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/internal/await"
 )
 
 // cancelGracePeriod is how long reconciles have to return after they are canceled during the
@@ -54,7 +54,7 @@ func (r *Runner) run(ctx context.Context) error {
 		return fmt.Errorf("controller %s: this process is not the leader: call Runner.Run only after the election, "+
 			"and pass a Fence to the LeaderElector as its Lock", r.Name())
 	}
-	if !poll(ctx, func() bool { return r.CheckSync() == nil }) {
+	if !await.Condition(ctx, func() bool { return r.CheckSync() == nil }) {
 		return ctx.Err()
 	}
 
@@ -66,7 +66,7 @@ func (r *Runner) run(ctx context.Context) error {
 	defer stopReporting()
 
 	// Check the caches again, because caches that have synced earlier must now be confirmed.
-	if !poll(ctx, func() bool { return r.syncError() == nil && r.scope.HandlersHaveSynced() }) {
+	if !await.Condition(ctx, func() bool { return r.syncError() == nil && r.scope.HandlersHaveSynced() }) {
 		return ctx.Err()
 	}
 	klog.FromContext(ctx).Info("Caches have synced, starting workers", "controller", r.Name())
@@ -85,7 +85,7 @@ func (r *Runner) runWorkers(ctx context.Context) error {
 		timeout := r.options.ShutdownTimeout
 		finishing, cancel := context.WithTimeout(aborted, timeout-min(cancelGracePeriod, timeout/2))
 		defer cancel()
-		poll(finishing, func() bool { return !r.isLeader() })
+		await.Condition(finishing, func() bool { return !r.isLeader() })
 		abort()
 	})
 	defer stopWatching()
@@ -117,15 +117,4 @@ func (r *Runner) reconcile(ctx context.Context, key cache.ObjectName) (controlle
 		return controller.Result{RequeueAfter: time.Second, Reason: err.Error()}, nil
 	}
 	return r.reconcileFunc(ctx, key)
-}
-
-// poll calls condition every 20 milliseconds until it returns true, and then returns true. It
-// returns false if ctx is canceled first.
-func poll(ctx context.Context, condition func() bool) bool {
-	err := wait.PollUntilContextCancel(ctx, 20*time.Millisecond, true, func(context.Context) (bool, error) {
-		return condition(), nil
-	})
-	// Check ctx again, because PollUntilContextCancel calls condition once even if ctx is already
-	// canceled.
-	return err == nil && ctx.Err() == nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/await"
 )
 
 const (
@@ -75,9 +77,6 @@ func (a *activity) waitFor(ctx context.Context, condition func() (bool, error)) 
 // sleep waits for the duration d. If ctx is canceled first, sleep returns the cause of the
 // cancellation.
 func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	await.Delay(ctx, d)
 	return context.Cause(ctx)
 }

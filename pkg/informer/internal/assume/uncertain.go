@@ -8,6 +8,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/apiserver"
+	"github.com/steadwatch/steadwatch/pkg/internal/await"
 )
 
 // The initial and the maximum backoff of UncertainKeys.Run. They can be short, because Run sends
@@ -61,11 +62,8 @@ func (u *UncertainKeys) Run(ctx context.Context, read func(context.Context, stri
 			delay = baseReadDelay
 			continue
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(max(delay, apiserver.RetryAfter(err))):
-			delay = min(2*delay, maxReadDelay)
-		}
+		await.Delay(ctx, max(delay, apiserver.RetryAfter(err)))
+		delay = min(2*delay, maxReadDelay)
 	}
 }
 

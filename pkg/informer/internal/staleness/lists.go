@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/revision"
+	"github.com/steadwatch/steadwatch/pkg/internal/await"
 )
 
 // listSequence records which lists have started and completed, and whether a relist is due.
@@ -42,7 +43,7 @@ func (t *Tracker) StartList(ctx context.Context) context.Context {
 	t.mu.Unlock()
 
 	if remaining := time.Until(due); isThrottled && remaining > 0 {
-		sleep(ctx, remaining)
+		await.Delay(ctx, remaining)
 	}
 	return ctx
 }

@@ -2,8 +2,11 @@
 package progress
 
 import (
+	"context"
 	"sync"
 	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/await"
 )
 
 const interval = 15 * time.Second
@@ -11,20 +14,15 @@ const interval = 15 * time.Second
 // Start calls report every 15 seconds in a new goroutine. The returned function stops the calls and
 // waits for the goroutine to exit. The caller must call stop exactly once.
 func Start(report func()) (stop func()) {
-	stopped := make(chan struct{})
+	ctx, cancel := context.WithCancel(context.Background())
 	var reporting sync.WaitGroup
 	reporting.Go(func() {
-		for {
-			select {
-			case <-stopped:
-				return
-			case <-time.After(interval):
-				report()
-			}
+		for await.Delay(ctx, interval) {
+			report()
 		}
 	})
 	return func() {
-		close(stopped)
+		cancel()
 		reporting.Wait()
 	}
 }
