@@ -170,10 +170,7 @@ func findClientGetter(clientset reflect.Type, example informer.Object) (_ reflec
 			continue
 		}
 		for getter := range group.Type.Out(0).Methods() { // for example, Nodes
-			if !returnsInterface(getter) {
-				continue
-			}
-			if listsTypeOf(getter.Type.Out(0), example) {
+			if returnsInterface(getter) && listsTypeOf(getter.Type.Out(0), example) {
 				return getter, true
 			}
 		}

@@ -36,26 +36,7 @@ import (
 // If several informers would have identical labels, a number is appended to the resource label of
 // all but the first informer, for example "services" and "services#2".
 func NewCollector(monitor *informer.Monitor) prometheus.Collector {
-	c := &collector{monitor: monitor}
-	c.gauge("objects", "Objects in the cache.",
-		func(s informer.Status) float64 { return float64(s.Objects) })
-	c.gauge("undecodable_objects", "Objects that fail to decode.",
-		func(s informer.Status) float64 { return float64(len(s.Undecodable)) })
-	c.gauge("failed_objects", "Objects for which an index function or an event handler has failed.",
-		func(s informer.Status) float64 { return float64(len(s.Failed)) })
-	c.gauge("stale", "1 if the cache has not synced or may be stale.", isStale)
-	c.gauge("first_sync_duration_seconds", "Time from the start of the informer until its first list was in the cache. It is 0 until then.",
-		func(s informer.Status) float64 { return s.FirstSyncDuration.Seconds() })
-	c.gauge("lag_seconds", "Lower bound for how late the watch delivers changes. It is 0 while no changes arrive.",
-		func(s informer.Status) float64 { return s.Lag.Seconds() })
-	c.gauge("last_watch_activity_timestamp_seconds",
-		"Last time that a watch delivered an event or a bookmark, or ended normally. Initially, the time the informer was created.",
-		func(s informer.Status) float64 { return float64(s.LastWatchActivity.Unix()) })
-	c.counter("silent_watches_total", "Watches that were reopened because they are known to have been silent, and not just quiet.",
-		func(s informer.Status) float64 { return float64(s.SilentWatches) })
-	c.counter("forced_relists_total", "Relists that were forced because the cache was stale or watches kept failing.",
-		func(s informer.Status) float64 { return float64(s.ForcedRelists) })
-	return c
+	return &collector{monitor: monitor}
 }
 
 func isStale(s informer.Status) float64 {
@@ -67,21 +48,6 @@ func isStale(s informer.Status) float64 {
 
 type collector struct {
 	monitor *informer.Monitor
-	metrics []metric
-}
-
-type metric struct {
-	name, help string
-	valueType  prometheus.ValueType
-	value      func(informer.Status) float64
-}
-
-func (c *collector) gauge(name, help string, value func(informer.Status) float64) {
-	c.metrics = append(c.metrics, metric{name, help, prometheus.GaugeValue, value})
-}
-
-func (c *collector) counter(name, help string, value func(informer.Status) float64) {
-	c.metrics = append(c.metrics, metric{name, help, prometheus.CounterValue, value})
 }
 
 // Describe sends no descriptors, which makes this an unchecked collector. The collector must be
@@ -105,14 +71,36 @@ func (c *collector) Collect(samples chan<- prometheus.Metric) {
 		if seen[id] > 1 {
 			labels["resource"] = fmt.Sprintf("%s#%d", status.Resource, seen[id])
 		}
-		for _, m := range c.metrics {
-			desc := prometheus.NewDesc("steadwatch_informer_"+m.name, m.help, nil, labels)
-			sample, err := prometheus.NewConstMetric(desc, m.valueType, m.value(status))
-			// An error means that a label value is not valid UTF-8. No resource or namespace can
-			// have such a name, so skip the sample.
-			if err == nil {
-				samples <- sample
-			}
+		collectStatus(samples, status, labels)
+	}
+}
+
+// collectStatus sends the metrics of one informer.
+func collectStatus(samples chan<- prometheus.Metric, s informer.Status, labels prometheus.Labels) {
+	const gauge, counter = prometheus.GaugeValue, prometheus.CounterValue
+	send := func(valueType prometheus.ValueType, name, help string, value float64) {
+		desc := prometheus.NewDesc("steadwatch_informer_"+name, help, nil, labels)
+		// An error means that a label value is not valid UTF-8. No resource or namespace can have
+		// such a name, so skip the sample.
+		if sample, err := prometheus.NewConstMetric(desc, valueType, value); err == nil {
+			samples <- sample
 		}
 	}
+	send(gauge, "objects", "Objects in the cache.", float64(s.Objects))
+	send(gauge, "undecodable_objects", "Objects that fail to decode.", float64(len(s.Undecodable)))
+	send(gauge, "failed_objects", "Objects for which an index function or an event handler has failed.",
+		float64(len(s.Failed)))
+	send(gauge, "stale", "1 if the cache has not synced or may be stale.", isStale(s))
+	send(gauge, "first_sync_duration_seconds",
+		"Time from the start of the informer until its first list was in the cache. It is 0 until then.",
+		s.FirstSyncDuration.Seconds())
+	send(gauge, "lag_seconds", "Lower bound for how late the watch delivers changes. It is 0 while no changes arrive.",
+		s.Lag.Seconds())
+	send(gauge, "last_watch_activity_timestamp_seconds",
+		"Last time that a watch delivered an event or a bookmark, or ended normally. Initially, the time the informer was created.",
+		float64(s.LastWatchActivity.Unix()))
+	send(counter, "silent_watches_total", "Watches that were reopened because they are known to have been silent, and not just quiet.",
+		float64(s.SilentWatches))
+	send(counter, "forced_relists_total", "Relists that were forced because the cache was stale or watches kept failing.",
+		float64(s.ForcedRelists))
 }
