@@ -72,8 +72,7 @@ func (m *QueueRecorder) Collector(queue *controller.Queue) prometheus.Collector 
 		m.registry.Collect(samples)
 		entries := queue.Entries()
 		collectFailing(samples, queue.Name(), entries)
-		collectLongestWaits(samples, queue.Name(), entries)
-		collectWorkerSeconds(samples, queue)
+		collectPriorities(samples, queue, entries)
 	})
 }
 
@@ -97,9 +96,10 @@ func collectFailing(samples chan<- prometheus.Metric, name string, entries []con
 		labels, longest.Seconds())
 }
 
-// collectLongestWaits sends the age of the oldest queued key, for each priority. The histogram of
-// the waits cannot show that, because it counts a wait only when the wait has ended.
-func collectLongestWaits(samples chan<- prometheus.Metric, name string, entries []controller.Entry) {
+// collectPriorities sends the age of the oldest queued key and the total worker time, for each
+// priority. Both are read from the queue, because a metric that is recorded after each reconcile
+// would miss a key that is still waiting and a reconcile that hangs.
+func collectPriorities(samples chan<- prometheus.Metric, queue *controller.Queue, entries []controller.Entry) {
 	longest := map[controller.Priority]time.Duration{}
 	for _, e := range entries {
 		if e.State == controller.StateQueued {
@@ -107,18 +107,10 @@ func collectLongestWaits(samples chan<- prometheus.Metric, name string, entries 
 		}
 	}
 	for priority := controller.PriorityRequeue; priority <= controller.PriorityHigh; priority++ {
-		samples <- gauge("steadwatch_queue_longest_wait_seconds", "How long the oldest queued key has waited for a worker, by priority.",
-			prometheus.Labels{"controller": name, "priority": priority.String()}, longest[priority].Seconds())
-	}
-}
-
-// collectWorkerSeconds sends the total time that workers have spent on reconciles, for each
-// priority. It reads the time from the queue, which includes running reconciles. A counter that is
-// incremented after each reconcile would miss a reconcile that hangs.
-func collectWorkerSeconds(samples chan<- prometheus.Metric, queue *controller.Queue) {
-	for priority := controller.PriorityRequeue; priority <= controller.PriorityHigh; priority++ {
 		labels := prometheus.Labels{"controller": queue.Name(), "priority": priority.String()}
-		seconds := queue.WorkerSeconds(priority)
-		samples <- counter("steadwatch_worker_seconds_total", "Total time that workers spent on reconciles, by priority.", labels, seconds)
+		samples <- gauge("steadwatch_queue_longest_wait_seconds", "How long the oldest queued key has waited for a worker, by priority.",
+			labels, longest[priority].Seconds())
+		samples <- counter("steadwatch_worker_seconds_total", "Total time that workers spent on reconciles, by priority.",
+			labels, queue.WorkerSeconds(priority))
 	}
 }

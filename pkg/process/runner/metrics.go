@@ -52,7 +52,7 @@ func (r *Runner) Collect(samples chan<- prometheus.Metric) {
 	if !r.isLeader() {
 		return
 	}
-	collectNotReady(samples, r.Name(), r.primary, r.isPausable)
+	collectNotReady(samples, r.Name(), r.unpausedObjects)
 	if r.isPausable {
 		collectPaused(samples, r.Name(), r.primary)
 	}

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"reflect"
 	"slices"
@@ -28,12 +29,19 @@ const (
 // reached.
 const overflowLabelValue = "_other"
 
-// collectNotReady sends the number of objects in the given informers that are not ready, by
-// namespace and reason. An object is not ready if it cannot be decoded, if a finalizer holds up its
-// deletion, or if it has a Ready condition whose status is not True. Paused objects are skipped,
-// because their status is not kept up to date.
-func collectNotReady(samples chan<- prometheus.Metric, name string, primary []*informer.Informer, isPausable bool) {
-	kind, reasons := notReadyReasons(primary, isPausable)
+// collectNotReady sends the number of objects that are not ready, by namespace and reason. An
+// object is not ready if it cannot be decoded, if a finalizer holds up its deletion, or if it has a
+// Ready condition whose status is not True. The caller omits paused objects, because their status
+// is not kept up to date.
+func collectNotReady(samples chan<- prometheus.Metric, name string, unpaused iter.Seq[metav1.Object]) {
+	var kind string
+	reasons := map[string][]string{} // by namespace, with one reason for each object
+	for o := range unpaused {
+		if reason, isNotReady := notReadyReason(o); isNotReady {
+			kind = kindOf(o.(informer.Object), kind)
+			reasons[o.GetNamespace()] = append(reasons[o.GetNamespace()], reason)
+		}
+	}
 	limitNamespaces(reasons)
 	for namespace := range reasons {
 		for reason, count := range countValues(reasons[namespace], maxReasons) {
@@ -44,25 +52,7 @@ func collectNotReady(samples chan<- prometheus.Metric, name string, primary []*i
 	}
 }
 
-// notReadyReasons finds the objects in the given informers that are not ready. It returns their
-// kind, and a map from each namespace to a list with one reason per object.
-func notReadyReasons(primary []*informer.Informer, isPausable bool) (kind string, reasons map[string][]string) {
-	reasons = map[string][]string{}
-	for _, i := range primary {
-		for _, o := range i.Items() {
-			if isPausable && apis.IsPaused(o) {
-				continue
-			}
-			if reason, isNotReady := notReadyReason(o); isNotReady {
-				kind = kindOf(o, kind)
-				reasons[o.GetNamespace()] = append(reasons[o.GetNamespace()], reason)
-			}
-		}
-	}
-	return kind, reasons
-}
-
-func notReadyReason(o informer.Object) (reason string, isNotReady bool) {
+func notReadyReason(o metav1.Object) (reason string, isNotReady bool) {
 	if _, isUndecodable := o.(*informer.UndecodableError); isUndecodable {
 		return "Undecodable", true
 	}
@@ -83,11 +73,10 @@ func collectPaused(samples chan<- prometheus.Metric, name string, primary []*inf
 	var namespaces []string
 	for _, i := range primary {
 		for _, o := range i.Items() {
-			if !apis.IsPaused(o) {
-				continue
+			if apis.IsPaused(o) {
+				namespaces = append(namespaces, o.GetNamespace())
+				kind = kindOf(o, kind)
 			}
-			namespaces = append(namespaces, o.GetNamespace())
-			kind = kindOf(o, kind)
 		}
 	}
 	for namespace, count := range countValues(namespaces, maxNamespaces) {

@@ -118,5 +118,5 @@ func TestObjectsAreCountedByShard(t *testing.T) {
 }
 
 func collectNotReadyOrPaused(samples chan<- prometheus.Metric, controller string, primary []*informer.Informer) {
-	collectNotReady(samples, controller, primary, false)
+	collectNotReady(samples, controller, (&Runner{primary: primary}).unpausedObjects)
 }
