@@ -146,13 +146,6 @@ func contentOf(o informer.Object) map[string]any {
 	return content
 }
 
-// lookUp returns the value at path in content. found is false if the value is missing, or if one of
-// its parents is not a map.
-func lookUp(content map[string]any, path []string) (value any, found bool) {
-	value, found, err := unstructured.NestedFieldNoCopy(content, path...)
-	return value, found && err == nil
-}
-
 // valueAt returns the value at path in o. It converts only that value to maps and slices, because
 // converting all of a large object can take a hundred times the object's size in memory.
 func valueAt(o informer.Object, path []string) (value any, found bool) {
