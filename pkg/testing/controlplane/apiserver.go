@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,11 +35,15 @@ func (c *ControlPlane) makeCredentials() error {
 	if _, _, err := keyutil.LoadOrGenerateKeyFile(c.file("service-accounts.key")); err != nil {
 		return fmt.Errorf("make the key for service accounts: %w", err)
 	}
+	c.port = port
 	c.admin = &rest.Config{
 		Host:            "https://127.0.0.1:" + port,
 		BearerToken:     rand.Text(),
 		TLSClientConfig: rest.TLSClientConfig{CAData: certificate},
 		QPS:             -1, // no limit
+	}
+	if c.kube, err = kubernetes.NewForConfig(c.admin); err != nil {
+		return err
 	}
 	c.client, err = rest.HTTPClientFor(c.admin)
 	if err != nil {
@@ -57,15 +60,6 @@ func (c *ControlPlane) makeCredentials() error {
 		}
 	}
 	return c.WriteKubeconfig(c.KubeconfigFile(), c.admin)
-}
-
-func (c *ControlPlane) startAPIServer(ctx context.Context) error {
-	address, err := url.Parse(c.admin.Host)
-	if err != nil {
-		return err
-	}
-	c.apiServer = c.newAPIServer(address.Port(), c.etcdURL)
-	return c.apiServer.start(ctx)
 }
 
 func (c *ControlPlane) newAPIServer(port, etcdURL string) *process {
@@ -103,13 +97,9 @@ func (c *ControlPlane) Config() *rest.Config { return rest.CopyConfig(c.admin) }
 // ServiceAccountConfig returns a client configuration that authenticates as the given service
 // account. The service account must already exist. The token is valid for 24 hours.
 func (c *ControlPlane) ServiceAccountConfig(ctx context.Context, namespace, name string) (*rest.Config, error) {
-	client, err := kubernetes.NewForConfig(c.admin)
-	if err != nil {
-		return nil, err
-	}
 	seconds := int64(24 * time.Hour / time.Second)
 	request := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &seconds}}
-	token, err := client.CoreV1().ServiceAccounts(namespace).CreateToken(ctx, name, request, metav1.CreateOptions{})
+	token, err := c.kube.CoreV1().ServiceAccounts(namespace).CreateToken(ctx, name, request, metav1.CreateOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("get a token for service account %s/%s: %w", namespace, name, err)
 	}

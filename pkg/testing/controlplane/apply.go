@@ -2,6 +2,7 @@ package controlplane
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -128,9 +129,7 @@ func (a *applier) resource(gvk schema.GroupVersionKind, namespace string) (dynam
 	if mapping.Scope.Name() == meta.RESTScopeNameRoot {
 		return a.client.Resource(mapping.Resource), nil
 	}
-	if namespace == "" {
-		namespace = metav1.NamespaceDefault
-	}
+	namespace = cmp.Or(namespace, metav1.NamespaceDefault)
 	return a.client.Resource(mapping.Resource).Namespace(namespace), nil
 }
 

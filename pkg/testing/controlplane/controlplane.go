@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 )
 
@@ -55,8 +57,10 @@ type ControlPlane struct {
 	config   Config
 	binaries map[string]string // maps the name of a binary to its path
 	etcdURL  string
+	port     string // the API server's port
 	admin    *rest.Config
 	client   *http.Client // uses the credentials of admin
+	kube     kubernetes.Interface
 
 	processes       []*process // all processes, in start order
 	etcd, apiServer *process
@@ -66,9 +70,7 @@ type ControlPlane struct {
 // called, and ctx applies only to the startup. Start fails if the control plane is not ready within
 // three minutes, not counting the time to obtain missing binaries.
 func Start(ctx context.Context, config Config) (*ControlPlane, error) {
-	if config.Out == nil {
-		config.Out = io.Discard
-	}
+	config.Out = cmp.Or(config.Out, io.Discard)
 	if config.Detach && config.Dir == "" {
 		return nil, errors.New("controlplane: Config.Detach requires Config.Dir, so that Down can find the control plane")
 	}
@@ -112,7 +114,8 @@ func (c *ControlPlane) start(ctx context.Context) error {
 	if err := c.startEtcd(ctx); err != nil {
 		return err
 	}
-	if err := c.startAPIServer(ctx); err != nil {
+	c.apiServer = c.newAPIServer(c.port, c.etcdURL)
+	if err := c.apiServer.start(ctx); err != nil {
 		return err
 	}
 	for _, path := range c.config.CRDs {

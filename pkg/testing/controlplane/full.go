@@ -9,7 +9,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/client-go/kubernetes"
 )
 
 // kwokStages is the kwok configuration that defines the simulated lifecycle of Nodes and Pods.
@@ -68,12 +67,8 @@ func (c *ControlPlane) startControllersAndNode(ctx context.Context) error {
 // waitForNode waits until Pods can be scheduled on the node. That is the case after kwok marks the
 // node as ready and kube-controller-manager removes its not-ready taint.
 func (c *ControlPlane) waitForNode(ctx context.Context) error {
-	client, err := kubernetes.NewForConfig(c.admin)
-	if err != nil {
-		return err
-	}
-	err = wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {
-		node, err := client.CoreV1().Nodes().Get(ctx, "node-0", metav1.GetOptions{})
+	err := wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {
+		node, err := c.kube.CoreV1().Nodes().Get(ctx, "node-0", metav1.GetOptions{})
 		isUsable := err == nil && len(node.Status.Conditions) > 0 && len(node.Spec.Taints) == 0
 		// Retry after a failed request, but give up if a process exited.
 		return isUsable, c.Err()

@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/version"
-	"k8s.io/client-go/kubernetes"
 )
 
 // startSemaphore limits how many control planes ForTest starts at a time. Starting an API server
@@ -133,12 +132,8 @@ func (s *Shared) ForTest(t testing.TB) *ControlPlane {
 // deleted when the test ends.
 func (c *ControlPlane) Namespace(t testing.TB) string {
 	t.Helper()
-	client, err := kubernetes.NewForConfig(c.admin)
-	if err != nil {
-		t.Fatal(err)
-	}
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "test-"}}
-	namespace, err = client.CoreV1().Namespaces().Create(t.Context(), namespace, metav1.CreateOptions{})
+	namespace, err := c.kube.CoreV1().Namespaces().Create(t.Context(), namespace, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

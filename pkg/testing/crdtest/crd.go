@@ -83,13 +83,27 @@ func (crd crdSpec) versionsFor(goType reflect.Type, kind schema.GroupVersionKind
 // readCRD returns the CRD for the given kind from file. An empty group matches every group. It
 // returns an error unless exactly one CRD matches.
 func readCRD(file string, kind schema.GroupKind) (crdSpec, error) {
-	crds, err := readCRDs(file)
+	data, err := os.ReadFile(file)
 	if err != nil {
 		return crdSpec{}, err
 	}
 	var matches []crdSpec
 	var all []string
-	for _, crd := range crds {
+	for encoded, err := range yamlstream.Documents(yaml.NewYAMLOrJSONDecoder(bytes.NewReader(data), len(data))) {
+		if err != nil {
+			return crdSpec{}, err
+		}
+		var document map[string]any
+		if err := json.Unmarshal(encoded, &document); err != nil {
+			return crdSpec{}, err
+		}
+		if document["kind"] != "CustomResourceDefinition" {
+			continue
+		}
+		var crd crdSpec
+		if err := json.Unmarshal(toJSON(document["spec"]), &crd); err != nil {
+			return crdSpec{}, err
+		}
 		all = append(all, crd.Names.Kind+"."+crd.Group)
 		if crd.Names.Kind == kind.Kind && (kind.Group == "" || kind.Group == crd.Group) {
 			matches = append(matches, crd)
@@ -100,33 +114,6 @@ func readCRD(file string, kind schema.GroupKind) (crdSpec, error) {
 			"pass a different file or type, or set Kind and APIVersion in the object", kind, all)
 	}
 	return matches[0], nil
-}
-
-// readCRDs returns all CRDs in file. It skips documents of other kinds.
-func readCRDs(file string) ([]crdSpec, error) {
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	var crds []crdSpec
-	for encoded, err := range yamlstream.Documents(yaml.NewYAMLOrJSONDecoder(bytes.NewReader(data), len(data))) {
-		if err != nil {
-			return nil, err
-		}
-		var document map[string]any
-		if err := json.Unmarshal(encoded, &document); err != nil {
-			return nil, err
-		}
-		if document["kind"] != "CustomResourceDefinition" {
-			continue
-		}
-		var crd crdSpec
-		if err := json.Unmarshal(toJSON(document["spec"]), &crd); err != nil {
-			return nil, err
-		}
-		crds = append(crds, crd)
-	}
-	return crds, nil
 }
 
 // toJSON encodes value as JSON. It ignores the error, because callers pass only plain JSON types

@@ -72,10 +72,7 @@ func failedType(err error) reflect.Type {
 	if !ok || semantic.GoType == nil {
 		return nil
 	}
-	if semantic.GoType.Kind() == reflect.Pointer {
-		return semantic.GoType.Elem()
-	}
-	return semantic.GoType
+	return indirect(semantic.GoType)
 }
 
 // suggestFix returns the kubebuilder markers that make the CRD reject value, which goType cannot

@@ -164,17 +164,14 @@ func (e *stepExecutor) unmetWants(n int) (unmet []compare.Finding, _ error) {
 			return nil, err
 		}
 
-		finding := compare.Finding{Kind: compare.Failed, Field: compare.Field{Object: e.normalizer.NameOf(pattern)}}
+		name := e.normalizer.NameOf(pattern)
 		if isWanted := i < len(step.want); !isWanted {
 			if slices.ContainsFunc(objects, func(o *unstructured.Unstructured) bool { return selects(pattern, o) }) {
-				finding.Message = fmt.Sprintf("still exists, but step %d lists it in gone", n+1)
+				unmet = append(unmet, failure(name, fmt.Sprintf("still exists, but step %d lists it in gone", n+1), ""))
 			}
 		} else if m := findMismatch(pattern, objects); m != nil {
-			finding.Message = fmt.Sprintf("does not match the want field of step %d: %s", n+1, m.problem)
-			finding.Detail = e.normalizer.Text(m.value)
-		}
-		if finding.Message != "" {
-			unmet = append(unmet, finding)
+			message := fmt.Sprintf("does not match the want field of step %d: %s", n+1, m.problem)
+			unmet = append(unmet, failure(name, message, e.normalizer.Text(m.value)))
 		}
 	}
 	return unmet, nil

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/steadwatch/steadwatch/pkg/internal/apipath"
+	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
 )
 
 // target identifies the object, collection or subresource that an API request refers to.
@@ -111,12 +112,10 @@ func roundTripJSON(r *http.Request, next http.RoundTripper) (*http.Response, *un
 	if err != nil {
 		return nil, nil, err
 	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
+	response, body, err := roundtrip.ReadBody(response)
 	if err != nil {
 		return nil, nil, err
 	}
-	response.Body = io.NopCloser(bytes.NewReader(body))
 	object := &unstructured.Unstructured{}
 	_ = json.Unmarshal(body, &object.Object) // Some errors are plain text.
 	return response, object, nil
