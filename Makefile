@@ -57,7 +57,7 @@ test-long: ## run the tests that take minutes: sweeps, faults, failovers, soak, 
 
 .PHONY: test-nightly
 test-nightly: ## test the image, run the simulations with all seeds, and run "make test-race", on the pinned version of Kubernetes
-	$(MAKE) test-long LONG_TESTS=TestImage
+	$(MAKE) test-long LONG_TESTS='TestImage|TestImageArchive'
 	WHAT='^pkg/(informer|controller)$$' hack/goenv.sh hack/test.sh -tags long -timeout 90m -run AllSeeds
 	$(MAKE) test-race
 
@@ -82,7 +82,7 @@ verify: ## run the static checks; CHECKS selects from: lint macos logs comments 
 	hack/goenv.sh hack/verify.sh $(CHECKS)
 
 .PHONY: generate
-generate: ## regenerate the deepcopy functions, clientset, listers, apply configurations and CRDs
+generate: ## regenerate the deepcopy functions, clientset, listers, apply configurations, CRDs, manifests/install.yaml and the chart's copies
 	hack/goenv.sh hack/update-codegen.sh
 
 .PHONY: simulate
@@ -97,8 +97,17 @@ up: ## start a control plane in .run/ and leave it running
 down: ## stop the control plane that "make up" started, and remove .run/
 	@$(CONTROLPLANE) down
 
+.PHONY: install
+install: ## install the CRDs into kubectl's current cluster
+	kubectl apply -f manifests/crd/
+
+.PHONY: run
+run: ## run the controller on this machine, against kubectl's current cluster; never beside an installed controller; ARGS are its flags
+	@$(COMPILE) -ldflags=-w -o bin/ ./cmd/controller
+	bin/controller $(ARGS)
+
 .PHONY: image
-image: bin/release ## build the image, push it to IMAGE and print its digest
+image: bin/release ## write the image to bin/image.tar, for kind, k3d or minikube; with IMAGE, push it and print its digest
 	@$(RELEASE) image
 
 .PHONY: deploy

@@ -7,12 +7,14 @@ export CI=true DEBIAN_FRONTEND=noninteractive
 conda=${XDG_CACHE_HOME:-$HOME/.cache}/steadwatch/conda
 export PATH=$conda/bin:$PATH
 
-if ! hash prometheus promtool chromium crun umoci 2>/dev/null; then
+if ! hash prometheus promtool chromium crun umoci containerd 2>/dev/null; then
+  packages=(prometheus chromium crun umoci)
+  hash containerd 2>/dev/null || packages+=(containerd) # Debian's package would replace the one that Docker installs
   sudo=()
   [ "$(id -u)" -eq 0 ] || sudo=(sudo -n)
   "${sudo[@]}" apt-get -q update
-  "${sudo[@]}" apt-get -q -o DPkg::Lock::Timeout=120 install -y --no-install-recommends prometheus chromium crun umoci
+  "${sudo[@]}" apt-get -q -o DPkg::Lock::Timeout=120 install -y --no-install-recommends "${packages[@]}"
 fi
-if ! hash traefik actionlint ko 2>/dev/null; then
-  micromamba create -y -q -p "$conda" --override-channels -c conda-forge traefik=3 actionlint ko
+if ! hash traefik actionlint ko helm 2>/dev/null; then
+  micromamba create -y -q -p "$conda" --override-channels -c conda-forge traefik=3 actionlint ko kubernetes-helm=4
 fi

@@ -10,4 +10,3 @@ spec:
   #   kubectl autoscale deployment/payments -n prod --max=10
   replicas: 3
   configRef: payments-config
-  drainTimeout: 1m # optional: adds a finalizer, so that a deletion waits for the pods to terminate

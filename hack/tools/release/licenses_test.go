@@ -16,7 +16,7 @@ func TestImageHasTheLicensesOfItsCode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	image, err := buildImage([]byte("binary"), licenses, &v1.ConfigFile{})
+	image, err := newImage([]byte("binary"), licenses, &v1.ConfigFile{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,13 +14,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
 )
-
-// placeholder is the image name in manifests/, which is replaced with the name of the real image.
-const placeholder = "registry.example/steadwatch/controller"
 
 func main() {
 	image := flag.String("image", "", "REGISTRY/REPOSITORY[:TAG]; the default tag is the version")
@@ -28,16 +27,54 @@ func main() {
 	platforms := flag.String("platforms", "", "the platforms of the image, separated by spaces")
 	flag.Parse()
 	log.SetFlags(0)
-	if flag.Arg(0) == "release" { // it pushes nothing, so it needs no real registry
-		*image = cmp.Or(*image, placeholder)
+	if err := run(*image, *version, strings.Fields(*platforms), flag.Args()); err != nil {
+		log.Fatal("error: ", err)
 	}
-	b, err := newBuilder(*image, *version, strings.Fields(*platforms))
+}
+
+func run(image, version string, platforms, args []string) error {
+	placeholder, err := imageOfManifests()
 	if err != nil {
-		log.Fatal("error: ", err)
+		return err
 	}
-	if err := b.run(flag.Args()); err != nil {
-		log.Fatal("error: ", err)
+	if image == "" && slices.Equal(args, []string{"image"}) {
+		b := &builder{tag: placeholder, version: cmp.Or(version, currentCommit())}
+		return b.writeArchive()
 	}
+	if len(args) > 0 && args[0] == "release" { // it pushes nothing, so it needs no real registry
+		image = cmp.Or(image, placeholder.Repository.Name())
+	}
+	b, err := newBuilder(image, version, platforms)
+	switch {
+	case err != nil:
+		return err
+	case len(args) == 1 && args[0] == "image":
+		reference, err := b.pushImage()
+		if err != nil {
+			return err
+		}
+		fmt.Println(reference)
+		return nil
+	case len(args) >= 1 && args[0] == "deploy":
+		return b.deploy(args[1:], placeholder.String())
+	case len(args) == 2 && args[0] == "release":
+		return b.release(args[1])
+	}
+	return errors.New("usage: release [FLAGS] image | deploy OVERLAY... | release DIRECTORY")
+}
+
+// imageOfManifests returns the image that the controller's Deployment names.
+func imageOfManifests() (name.Tag, error) {
+	const file = "manifests/base/controller/deployment.yaml"
+	deployment, err := os.ReadFile(file)
+	if err != nil {
+		return name.Tag{}, err
+	}
+	match := regexp.MustCompile(`(?m)^ +image: (\S+)`).FindSubmatch(deployment)
+	if match == nil {
+		return name.Tag{}, fmt.Errorf("%s names no image", file)
+	}
+	return name.NewTag(string(match[1]))
 }
 
 // builder builds the artifacts of one version.
@@ -52,7 +89,8 @@ type builder struct {
 func newBuilder(image, version string, platforms []string) (*builder, error) {
 	tag, err := name.NewTag(image, name.WithDefaultRegistry(""), name.WithDefaultTag(cmp.Or(version, currentCommit())))
 	if err != nil || tag.RegistryStr() == "" {
-		return nil, fmt.Errorf("IMAGE=%s: want REGISTRY/REPOSITORY[:TAG], such as registry.example.com/steadwatch", image)
+		return nil, fmt.Errorf("IMAGE=%s: want REGISTRY/REPOSITORY[:TAG] with a lowercase repository, "+
+			"such as registry.example.com/steadwatch; without a registry, run \"make image\" without IMAGE", image)
 	}
 	return &builder{tag: tag, version: cmp.Or(version, tag.TagStr()), platforms: platforms}, nil
 }
@@ -67,26 +105,9 @@ func currentCommit() string {
 	return strings.TrimSpace(string(commit))
 }
 
-func (b *builder) run(args []string) error {
-	switch {
-	case len(args) == 1 && args[0] == "image":
-		reference, err := b.pushImage()
-		if err != nil {
-			return err
-		}
-		fmt.Println(reference)
-		return nil
-	case len(args) >= 1 && args[0] == "deploy":
-		return b.deploy(args[1:])
-	case len(args) == 2 && args[0] == "release":
-		return b.release(args[1])
-	}
-	return errors.New("usage: release [FLAGS] image | deploy OVERLAY... | release DIRECTORY")
-}
-
-// deploy pushes the image and applies the kustomize overlays, with the image pinned to its digest.
+// deploy pushes the image and applies the kustomize overlays, with its name and digest in place of placeholder.
 // It builds the overlays first, so that a mistake in them is reported before the slow image build.
-func (b *builder) deploy(overlays []string) error {
+func (b *builder) deploy(overlays []string, placeholder string) error {
 	var documents []string
 	for _, overlay := range overlays {
 		out, err := output(exec.Command("kubectl", "kustomize", overlay))

@@ -36,3 +36,11 @@ func TestVersionAndTag(t *testing.T) {
 	shell("echo changed >file")
 	check("", "", commit+"-dirty", commit+"-dirty")
 }
+
+func TestInvalidImageNamesTheWayOut(t *testing.T) {
+	for image, want := range map[string]string{"registry.example/Acme/steadwatch": "lowercase", "steadwatch:dev": "without IMAGE"} {
+		if _, err := newBuilder(image, "", nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got the error %v, want one with %q", image, err, want)
+		}
+	}
+}

@@ -50,7 +50,19 @@ func (b *builder) writeLayout(dir string, index v1.ImageIndex) error {
 	if err != nil {
 		return err
 	}
-	return images.AppendIndex(index, layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": b.tag.TagStr()}))
+	digest, err := index.Digest()
+	if err != nil {
+		return err
+	}
+	// containerd takes an imported image's name from this annotation. The manifests of a release pin the digest, and a kubelet
+	// then looks for the name with the digest, so the layout lists the image under both names.
+	const containerdName = "io.containerd.image.name"
+	byTag := map[string]string{containerdName: b.tag.Name(), "org.opencontainers.image.ref.name": b.tag.TagStr()}
+	byDigest := map[string]string{containerdName: b.tag.Digest(digest.String()).Name()}
+	if err := images.AppendIndex(index, layout.WithAnnotations(byTag)); err != nil {
+		return err
+	}
+	return images.AppendIndex(index, layout.WithAnnotations(byDigest))
 }
 
 // writePlugins writes the kubectl plugin for each platform to dir, and returns the binaries.

@@ -31,7 +31,9 @@ spec:
             app.kubernetes.io/name: steadwatch
       containers:
       - name: controller
-        image: registry.example/steadwatch/controller # a placeholder, replaced by "make deploy"
+        # "make image" builds an archive with this name, and "make deploy" replaces the name.
+        image: registry.example/steadwatch/controller:dev
+        imagePullPolicy: IfNotPresent # a node uses a loaded image
         args:
         - --shutdown-timeout=30s # terminationGracePeriodSeconds also leaves time to release the Lease
         env:

@@ -2,6 +2,8 @@ package install
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -22,7 +24,7 @@ import (
 )
 
 const (
-	chart      = "../../../manifests"
+	chart      = "../../../manifests/chart"
 	chartImage = "--set=image.repository=registry.example/steadwatch/controller,image.tag=v1"
 )
 
@@ -204,6 +206,23 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 	}
 }
 
+func TestChartIsAConditionalDependency(t *testing.T) {
+	t.Parallel()
+	helm, parent := controlplane.Binary(t, "helm"), t.TempDir()
+	const metadata = `{apiVersion: v2, name: platform, version: 1.0.0,
+  dependencies: [{name: steadwatch, version: ">=0.0.0-0", condition: steadwatch.enabled}]}`
+	err := errors.Join(os.CopyFS(parent+"/charts/steadwatch", os.DirFS(chart)), os.WriteFile(parent+"/Chart.yaml", []byte(metadata), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []bool{true, false} {
+		out := e2e.Output(t, exec.Command(helm, "template", parent, fmt.Sprint("--set=steadwatch.enabled=", want)))
+		if got := bytes.Contains(out, []byte("kind: Deployment")); got != want {
+			t.Errorf("with steadwatch.enabled=%t: got a Deployment: %t", want, got)
+		}
+	}
+}
+
 // kwok only pretends to run the chart's pods, so the test runs the binary with their flags and service account.
 func TestChartLifecycle(t *testing.T) {
 	t.Parallel()
@@ -245,7 +264,7 @@ func TestChartLifecycle(t *testing.T) {
 
 	next := t.TempDir()
 	f.Must(os.CopyFS(next, os.DirFS(chart)))
-	file := next + "/crd/platform.tejo.dev_webapps.yaml"
+	file := next + "/generated/crd/platform.tejo.dev_webapps.yaml"
 	f.Must(os.WriteFile(file, []byte(strings.Replace(e2e.ReadFile(t, file), "name: Age", "name: Upgraded", 1)), 0o600))
 	helm("upgrade", "steadwatch", next, chartImage, "--set=image.tag=v2,shards={a,b},networkPolicy.enabled=true")
 	f.Check("the columns of the upgraded CRD", e2e.Contains(crd("{..additionalPrinterColumns[*].name}"), "Upgraded"))
@@ -271,24 +290,12 @@ func TestChartLifecycle(t *testing.T) {
 // test runs that command.
 func TestHelmCommandOfTheRunbooks(t *testing.T) {
 	t.Parallel()
-	helm := controlplane.Binary(t, "helm")
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
-	bin := t.TempDir()
-	f.Must(os.Symlink(helm, bin+"/helm"))
-	f.Must(os.Symlink(controlplane.Binary(t, "kubectl"), bin+"/kubectl"))
-	shell := func(commands string) *exec.Cmd {
-		command := f.AsAdmin("sh", "-ec", commands)
-		command.Dir, command.Env = "../../..", append(command.Env, "PATH="+bin)
-		return command
-	}
-	run := func(commands string) string {
-		t.Helper()
-		return string(e2e.Output(t, shell(commands)))
-	}
+	run := func(script string) string { return runScript(f, script) }
 	const installed = `kubectl get -n steadwatch-system deployment/steadwatch role/steadwatch-leases clusterrole/steadwatch \
 		crd/applicationroutes.networking.tejo.dev -o jsonpath='{range .items[*]}{.spec}{.rules}{end}'`
-	_, install, _ := strings.Cut(e2e.CodeBlock(t, "docs/guides/install.md", "With Helm", "sh"), "\n") // without "make image"
-	repair := strings.TrimSpace(e2e.CodeBlock(t, "docs/guides/install.md", "Change or repair the installation", "sh"))
+	_, install, _ := strings.Cut(e2e.CodeBlock(t, installGuide, "With Helm", "sh"), "\n") // without "make image"
+	repair := "CHART=./manifests/chart\n" + strings.TrimSpace(e2e.CodeBlock(t, installGuide, "Change or repair the installation", "sh"))
 
 	run("kubectl create namespace team-a; kubectl create namespace team-b")
 	run(strings.TrimSpace(install) + " --set 'namespaces={team-a,team-b}'")
@@ -297,7 +304,7 @@ func TestHelmCommandOfTheRunbooks(t *testing.T) {
 		kubectl delete role steadwatch-leases -n steadwatch-system
 		kubectl patch clusterrole steadwatch --type=json -p '[{op: remove, path: /rules/0}]'
 		kubectl set resources deployment steadwatch -n steadwatch-system --limits=memory=700Mi`)
-	out, _ := shell(strings.Replace(repair, "--force-conflicts", "", 1)).CombinedOutput()
+	out, _ := shellCommand(f, strings.Replace(repair, "--force-conflicts", "", 1)).CombinedOutput()
 	f.Check("the repair without --force-conflicts", e2e.Contains(string(out), "conflict with"))
 	run(repair)
 	if diff := cmp.Diff(intact, run(installed)); diff != "" {

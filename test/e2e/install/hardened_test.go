@@ -58,7 +58,7 @@ func TestChartAdaptedToAPolicy(t *testing.T) {
 		run(program, append([]string{verb, "steadwatch", chart, chartImage, "--wait", "--values=testdata/policy-values.yaml"}, args...)...)
 	}
 	installMonitoringCRDs(f)
-	kubectl("apply -f " + chart + "/base/namespace.yaml") // enforces the level restricted
+	kubectl("apply -f ../../../manifests/base/namespace.yaml") // enforces the level restricted
 
 	helm("install")
 	f.Check("the pods", e2e.Contains(kubectl("get pods -o yaml"), "phase: Running", "runAsUser: 1000", "fsGroup: 2000", "runAsGroup: 3000",

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"syscall"
 	"testing"
@@ -26,6 +27,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
@@ -48,6 +50,45 @@ func TestImage(t *testing.T) {
 	containerRoot := filepath.Join(proc, "root")
 	license := e2e.ReadFile(t, filepath.Join(containerRoot, "licenses/k8s.io/client-go/LICENSE"))
 	f.Check("a license in the container", e2e.Contains(license, "Apache License"))
+}
+
+func TestImageArchive(t *testing.T) {
+	ctr := startContainerd(t)
+	instructions := e2e.Output(t, exec.Command("make", "-C", e2e.Root(t), "image", "IMAGE="))
+
+	ctr("images", "import", "--all-platforms", "--snapshotter=native", e2e.Root(t)+"/bin/image.tar")
+
+	image := regexp.MustCompile(` image: (\S+)`).FindStringSubmatch(e2e.ReadFile(t, "../../../manifests/install.yaml"))[1]
+	if err := e2e.Contains(ctr("images", "list"), "\n"+image+" ", "linux/"+runtime.GOARCH); err != nil {
+		t.Errorf("the imported images: %v", err)
+	}
+	if err := e2e.Contains(string(instructions), "kind load", "k3d image import", "minikube image load"); err != nil {
+		t.Errorf("the output of make: %v", err)
+	}
+}
+
+// startContainerd starts a containerd without images. It returns a function that runs ctr, and returns its output.
+func startContainerd(t *testing.T) (ctr func(args ...string) string) {
+	needContainers(t)
+	dir := t.TempDir()
+	socket := dir + "/socket"
+	const config = `version = 2
+disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]`
+	if err := os.WriteFile(dir+"/config.toml", []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	daemon := exec.CommandContext(t.Context(), e2e.LookPath(t, "containerd"),
+		"--config", dir+"/config.toml", "--root", dir+"/data", "--state", dir+"/state", "--address", socket, "--log-level", "error")
+	daemon.Stderr, daemon.SysProcAttr = t.Output(), controlplane.ChildAttributes()
+	if err := daemon.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = daemon.Wait() }) // the end of the test's context kills it
+	poll.Eventually(t, "containerd to start", func() error { return exec.Command("ctr", "--address", socket, "version").Run() })
+	return func(args ...string) string {
+		t.Helper()
+		return string(e2e.Output(t, exec.Command("ctr", append([]string{"--address", socket, "--namespace", "k8s.io"}, args...)...)))
+	}
 }
 
 // needContainers skips the test unless runContainer can work.

@@ -3,7 +3,9 @@
 package install
 
 import (
+	"fmt"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -38,7 +40,7 @@ func TestRelease(t *testing.T) {
 		t.Errorf("the objects differ (-install.yaml +chart):\n%s", diff)
 	}
 
-	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
 	f.Check("the SBOM", e2e.Contains(e2e.ReadFile(t, first+"sbom.cdx.json"), "pkg:golang/k8s.io/client-go@v0."))
 	deployed := deploy(f, "IMAGE="+repository+":v1.2.3", "OVERLAYS=manifests manifests/shard").Containers[0].Image
 	f.Check("install.yaml", e2e.Contains(install, "image: "+deployed+"\n"))
@@ -46,4 +48,18 @@ func TestRelease(t *testing.T) {
 		f.Must(validate.Image(pull(f, deployed, architecture)))
 	}
 	e2e.Output(t, f.AsAdmin(controlplane.Binary(t, "kubectl"), "apply", "-f", first+"install.yaml"))
+
+	ctr := startContainerd(t)
+	ctr("images", "import", "--snapshotter=native", first+"image.tar")
+	_, digest, _ := strings.Cut(deployed, "@")
+	f.Check("the imported images", e2e.Contains(ctr("images", "list", "--quiet"), repository+":v1.2.3\n", repository+"@"+digest+"\n"))
+
+	// Push the chart as the release workflow does, install it, and run the guide's command for an upgrade.
+	upgrade := strings.TrimSpace(e2e.CodeBlock(t, installGuide, "Change or repair the installation", "sh"))
+	runScript(f, fmt.Sprintf(`kubectl delete -f %[1]sinstall.yaml
+		helm push %[1]ssteadwatch-1.2.3.tgz oci://%[2]s/charts --plain-http
+		CHART=oci://%[2]s/charts/steadwatch:1.2.3
+		helm install steadwatch "$CHART" --namespace steadwatch-system --create-namespace --wait --plain-http
+		%[3]s --plain-http`, first, repository, upgrade))
+	f.Check("the image after Helm's upgrade", e2e.Equal(f.InstalledPod("steadwatch").Containers[0].Image, deployed))
 }

@@ -25,7 +25,7 @@ spec:
       {{- end }}
     {{- end }}
 ---
-{{- $alerts := .Files.Get "monitoring/prometheusrule.yaml" | fromYaml }}
+{{- $alerts := .Files.Get "generated/prometheusrule.yaml" | fromYaml }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -43,5 +43,5 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   {{- include "steadwatch.labels" (list $ (dict "grafana_dashboard" "1") .Values.monitoring.labels) | nindent 2 }}
 data:
-  steadwatch.json: {{ .Files.Get "monitoring/dashboard.json" | toJson }}
+  steadwatch.json: {{ .Files.Get "generated/dashboard.json" | toJson }}
 {{- end }}

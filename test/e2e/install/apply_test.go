@@ -1,0 +1,83 @@
+package install
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
+	"github.com/steadwatch/steadwatch/test/e2e"
+)
+
+const installGuide = "docs/guides/install.md"
+
+// shellCommand returns a command that runs a script in the root of the repository, with kubectl and Helm.
+func shellCommand(f *e2e.Fixture, script string) *exec.Cmd {
+	command := f.AsAdmin("sh", "-ec", fmt.Sprintf("PATH=%q:$PATH\n%s", filepath.Dir(controlplane.Binary(f, "helm")), script))
+	// The variables of the make that runs this test must not reach another make.
+	command.Dir, command.Env = e2e.Root(f.T), append(command.Env, "MAKEFLAGS=", "ARGS=")
+	return command
+}
+
+// runScript runs a script that must succeed, and returns its standard output.
+func runScript(f *e2e.Fixture, script string) string {
+	f.Helper()
+	return string(e2e.Output(f, shellCommand(f, script)))
+}
+
+// installedObjects returns what the API server stores for the default installation, without the metadata that a tool adds.
+func installedObjects(f *e2e.Fixture) string {
+	f.Helper()
+	return runScript(f, `kubectl get -k manifests -o jsonpath='{range .items[*]}{.kind} {.metadata.namespace}/{.metadata.name}
+		{.spec}{.rules}{.roleRef}{.subjects}{"\n"}{end}'`)
+}
+
+func TestEachWayInstallsTheSameObjects(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
+	// The first two commands build and load the image, which TestImageArchive covers.
+	runScript(f, strings.SplitN(e2e.CodeBlock(t, installGuide, "On a local cluster", "sh"), "\n", 3)[2])
+	want := installedObjects(f)
+	expectSameAfter := func(script string) {
+		t.Helper()
+		runScript(f, script)
+		if diff := cmp.Diff(want, installedObjects(f)); diff != "" {
+			t.Errorf("the objects differ (-first installation +%s):\n%s", script, diff)
+		}
+	}
+	expectSameAfter("kubectl apply -f manifests/")
+	expectSameAfter("kubectl apply -k manifests")
+
+	// The first sample must not block the removal, although the controller is gone by then.
+	p := f.RunInstalled("steadwatch", e2e.LongLeaseFlag)
+	runScript(f, e2e.CodeBlock(t, installGuide, "Try it", "sh"))
+	f.Must(p.Terminate())
+	runScript(f, "kubectl delete -k manifests --timeout=3m")
+
+	expectSameAfter("helm install steadwatch manifests/chart --namespace=steadwatch-system --create-namespace")
+}
+
+func TestMakeInstallAndMakeRun(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, controlplane.ForTest(t, e2e.ControlPlaneConfig()))
+	e2e.ControllerBinary(t) // fills the build cache, outside of any timed wait
+	health := e2e.FreeAddress(t)
+	runScript(f, "make install")
+	run := shellCommand(f, "exec make run ARGS='--metrics-bind-address=0 --debug-bind-address=0 --health-probe-bind-address="+health+"'")
+	run.Stderr, run.SysProcAttr = t.Output(), &syscall.SysProcAttr{Setpgid: true}
+	f.Must(run.Start())
+	t.Cleanup(func() {
+		f.Must(syscall.Kill(-run.Process.Pid, syscall.SIGTERM))
+		_ = run.Wait() // make reports the signal as an error
+	})
+
+	f.WaitForProbe("http://" + health + "/readyz")
+	f.CreateApp()
+
+	f.WaitForDeployment("created", e2e.HasImage("web:1"))
+}
