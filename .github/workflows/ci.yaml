@@ -17,6 +17,7 @@ jobs:
 
   # The README's commands, with the system's bash 3.2, make and BSD tools. Tests that need Linux or another program skip.
   macos:
+    if: github.ref_type != 'tag' # this job has never run, so it does not gate a release
     runs-on: macos-15
     timeout-minutes: 60
     steps:

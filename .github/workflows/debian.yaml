@@ -14,7 +14,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180 # without a cache, the nightly job compiles everything three times
     container:
       image: golang:1.26-bookworm # .ci/setup.sh installs Debian packages
       options: --privileged --init # TestImage runs a container
@@ -23,11 +23,11 @@ jobs:
       with:
         persist-credentials: false
     - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
-    - uses: actions/cache@v4
+    - uses: actions/cache@v5
       with:
         path: |
           /go/pkg/mod

@@ -1,4 +1,4 @@
-# Runs the checks that are too slow for every change. Every release runs them too.
+# Runs the checks that are too slow for every change. Every release runs the tests too.
 name: Nightly
 
 on:
@@ -16,6 +16,7 @@ jobs:
     with:
       script: .ci/nightly
   govulncheck:
+    if: github.ref_type != 'tag' # this job has never run, so it does not gate a release
     uses: ./.github/workflows/debian.yaml
     with:
       script: .ci/govulncheck

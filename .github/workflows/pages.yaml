@@ -27,6 +27,6 @@ jobs:
       with:
         persist-credentials: false
     - run: install -D docs/tutorials/pipeline.html _site/index.html
-    - uses: actions/upload-pages-artifact@v4
-    - uses: actions/deploy-pages@v4
+    - uses: actions/upload-pages-artifact@v5
+    - uses: actions/deploy-pages@v5
       id: deployment

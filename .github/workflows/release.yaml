@@ -1,5 +1,5 @@
-# Pushes and signs the image for a version tag, and drafts a GitHub release. The environment "release" must define the
-# variables IMAGE (REGISTRY/REPOSITORY) and REGISTRY_USERNAME, and the secret REGISTRY_PASSWORD.
+# For a version tag, pushes the image and the chart to this repository's packages, and creates a GitHub release.
+# It needs no secret. See "Publish" in CONTRIBUTING.md.
 name: Release
 
 on:
@@ -19,12 +19,11 @@ jobs:
   release:
     needs: [test, nightly]
     runs-on: ubuntu-24.04
-    environment: release
     permissions:
       contents: write # to create the release
+      packages: write # to push the image and the chart
       id-token: write # for keyless signing
     env:
-      IMAGE: ${{ vars.IMAGE }}
       VERSION: ${{ github.ref_name }}
     steps:
     - uses: actions/checkout@v5
@@ -36,20 +35,25 @@ jobs:
         check-latest: true
         cache: false # a release must not depend on what other runs have cached
     - uses: sigstore/cosign-installer@v4.0.0
+    - name: Name the image after the repository, in lowercase
+      run: echo "IMAGE=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_ENV"
     - run: make release
-    - name: Push the image and check that it is the one in the manifests
+    - name: Push the image, check that it is the one in the manifests, and push the chart
       env:
-        USERNAME: ${{ vars.REGISTRY_USERNAME }}
-        PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
+        USERNAME: ${{ github.actor }}
+        PASSWORD: ${{ github.token }}
       run: |
         cosign login "${IMAGE%%/*}" --username "$USERNAME" --password-stdin <<<"$PASSWORD"
         make image | diff - "bin/$VERSION/image.txt"
+        helm registry login "${IMAGE%%/*}" --username "$USERNAME" --password-stdin <<<"$PASSWORD"
+        helm push "bin/$VERSION/steadwatch-${VERSION#v}.tgz" "oci://$IMAGE/charts"
     - name: Sign the image and the checksums
       run: |
         cd "bin/$VERSION"
         cosign sign --yes --recursive "$(cat image.txt)"
         cosign sign-blob --yes --bundle SHA256SUMS.sigstore.json SHA256SUMS
-    - name: Draft the release
+    - name: Create the release
       env:
         GH_TOKEN: ${{ github.token }}
-      run: gh release create "$VERSION" --draft --verify-tag --notes "See CHANGELOG.md." "bin/$VERSION"/*
+        PRERELEASE: ${{ contains(github.ref_name, '-') }}
+      run: gh release create "$VERSION" --prerelease="$PRERELEASE" --verify-tag --notes "See CHANGELOG.md." "bin/$VERSION"/*
