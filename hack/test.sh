@@ -18,7 +18,7 @@ select_packages() {
     go list -C "$1" -find -f '{{.ImportPath}}' "$pattern" || exit
   done | WHAT=${WHAT:-.} EXCEPT=${EXCEPT:-^$} awk '{
     directory = $0
-    sub(/^github.com\/steadwatch\/steadwatch\//, "", directory)
+    sub("^github.com/steadwatch/steadwatch/", "", directory)
     sub(/^example.com\/platform/, "examples", directory)
     if (!seen[$0]++ && directory ~ ENVIRON["WHAT"] && directory !~ ENVIRON["EXCEPT"]) print
   }'

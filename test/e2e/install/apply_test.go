@@ -81,3 +81,16 @@ func TestMakeInstallAndMakeRun(t *testing.T) {
 
 	f.WaitForDeployment("created", e2e.HasImage("web:1"))
 }
+
+func TestVerifyNoticesThatTheControlPlaneHasAnotherClientGo(t *testing.T) {
+	const script = `tar -c hack/verify.sh go.mod examples/go.mod test/go.mod pkg/testing/controlplane/binaries | tar -x -C "$0"
+		cd "$0"
+		for file in go.mod */go.mod; do go mod edit -require=k8s.io/client-go@v0.99.0 $file; done
+		hack/verify.sh versions`
+	verify := exec.Command("sh", "-ec", script, t.TempDir())
+	verify.Dir = e2e.Root(t)
+
+	if out, err := verify.CombinedOutput(); err == nil || !strings.Contains(string(out), "pinned.mod has k8s.io/client-go") {
+		t.Errorf("got %v: %s\nwant a failure that names pinned.mod", err, out)
+	}
+}

@@ -23,10 +23,7 @@ import (
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
-const (
-	chart      = "../../../manifests/chart"
-	chartImage = "--set=image.repository=registry.example/steadwatch/controller,image.tag=v1"
-)
+const chart = "../../../manifests/chart"
 
 // comparableObjects parses manifests, without the two intended differences between the chart and kustomize: Helm
 // creates the namespace itself, and needs an annotation to keep the CRDs.
@@ -58,7 +55,7 @@ func comparableObjects(t *testing.T, manifests []byte) map[string]any {
 func TestChartMatchesKustomize(t *testing.T) {
 	t.Parallel()
 	helm := controlplane.Binary(t, "helm")
-	e2e.Output(t, exec.Command(helm, "lint", "--strict", chart, chartImage))
+	e2e.Output(t, exec.Command(helm, "lint", "--strict", chart))
 	components, err := fs.Glob(os.DirFS("../../.."), "manifests/components/*") // so that a new one needs a value in the chart
 	if err != nil {
 		t.Fatal(err)
@@ -138,10 +135,10 @@ patches:
 			t.Parallel()
 			// The release uses a different namespace than the kustomize manifests. YAML parses the
 			// namespace 123 as a number unless the template quotes it.
-			template := exec.Command(helm, "template", chart, chartImage, "--namespace=123", "--values=-")
+			template := exec.Command(helm, "template", chart, "--namespace=123", "--values=-")
 			template.Stdin = strings.NewReader(x.values)
 			got := e2e.Output(t, template)
-			want := e2e.Kustomize(t, x.kustomization+"\nimages: [{name: registry.example/steadwatch/controller, newTag: v1}]")
+			want := e2e.Kustomize(t, x.kustomization)
 			want = bytes.ReplaceAll(want, []byte("steadwatch-system"), []byte(`"123"`))
 			if diff := cmp.Diff(comparableObjects(t, want), comparableObjects(t, got)); diff != "" {
 				t.Errorf("the objects differ (-kustomize +helm):\n%s", diff)
@@ -197,7 +194,7 @@ func TestChartRejectsInvalidValues(t *testing.T) {
 		"flags={--workers 8}":                         `flags: "--workers 8" .*: write --NAME=VALUE`,
 	} {
 		t.Run(value, func(t *testing.T) {
-			out, err := exec.Command(helm, "template", chart, chartImage, "--set", value).CombinedOutput()
+			out, err := exec.Command(helm, "template", chart, "--set", value).CombinedOutput()
 			schemaErrors := strings.Count(string(out), "\n- ") // Helm prints them as a list
 			if err == nil || !regexp.MustCompile(want).Match(out) || schemaErrors > 1 {
 				t.Errorf("got %v: %.500s\nwant one error that matches %q", err, out, want)
@@ -243,7 +240,7 @@ func TestChartLifecycle(t *testing.T) {
 		return uids
 	}
 
-	helm("install", "steadwatch", chart, chartImage, "--create-namespace")
+	helm("install", "steadwatch", chart, "--create-namespace")
 	p := f.RunInstalled("steadwatch")
 	f.CreateApp()
 	f.WaitForCondition("Ready", "True Available")
@@ -266,7 +263,7 @@ func TestChartLifecycle(t *testing.T) {
 	f.Must(os.CopyFS(next, os.DirFS(chart)))
 	file := next + "/generated/crd/platform.tejo.dev_webapps.yaml"
 	f.Must(os.WriteFile(file, []byte(strings.Replace(e2e.ReadFile(t, file), "name: Age", "name: Upgraded", 1)), 0o600))
-	helm("upgrade", "steadwatch", next, chartImage, "--set=image.tag=v2,shards={a,b},networkPolicy.enabled=true")
+	helm("upgrade", "steadwatch", next, "--set=image.tag=v2,shards={a,b},networkPolicy.enabled=true")
 	f.Check("the columns of the upgraded CRD", e2e.Contains(crd("{..additionalPrinterColumns[*].name}"), "Upgraded"))
 	f.Must(p.Terminate())
 	f.RunInstalled("steadwatch")
@@ -283,7 +280,7 @@ func TestChartLifecycle(t *testing.T) {
 	f.Check("the CRD's deletionTimestamp", e2e.Equal(crd("{.metadata.deletionTimestamp}"), ""))
 	expectUntouched("the uninstall")
 
-	helm("install", "steadwatch", chart, chartImage) // adopts the CRDs that were kept
+	helm("install", "steadwatch", chart) // adopts the CRDs that were kept
 }
 
 // The runbooks refer to one Helm command in docs/guides/install.md, and name values to add to it. This

@@ -55,7 +55,7 @@ func TestChartAdaptedToAPolicy(t *testing.T) {
 	kubectl := func(args string) string { return run(controlplane.Binary(t, "kubectl"), strings.Fields(args)...) }
 	helm := func(verb string, args ...string) {
 		t.Helper()
-		run(program, append([]string{verb, "steadwatch", chart, chartImage, "--wait", "--values=testdata/policy-values.yaml"}, args...)...)
+		run(program, append([]string{verb, "steadwatch", chart, "--wait", "--values=testdata/policy-values.yaml"}, args...)...)
 	}
 	installMonitoringCRDs(f)
 	kubectl("apply -f ../../../manifests/base/namespace.yaml") // enforces the level restricted
@@ -98,7 +98,7 @@ func TestChartSwitches(t *testing.T) {
 		"serviceAccount.name=a,rbac.create=true": `name: "steadwatch"`,
 	} {
 		render := func(args ...string) string {
-			args = append([]string{"template", chart, chartImage, "--set=networkPolicy.enabled=true,flowSchema.enabled=true"}, args...)
+			args = append([]string{"template", chart, "--set=networkPolicy.enabled=true,flowSchema.enabled=true"}, args...)
 			return string(e2e.Output(t, exec.Command(controlplane.Binary(t, "helm"), args...)))
 		}
 		if with, without := strings.Count(render("--set="+value), removed), strings.Count(render(), removed); with >= without {
@@ -179,7 +179,7 @@ func TestPrometheusScrapesWithAClientCertificateAcrossARenewal(t *testing.T) {
 	e2e.LookPath(t, "prometheus") // skips the test early if that is missing
 	f := e2e.NewFixture(t, controlplane.ForTest(t, e2e.ControlPlaneConfig()))
 	installMonitoringCRDs(f)
-	install := f.AsAdmin(controlplane.Binary(t, "helm"), "install", "steadwatch", chart, chartImage,
+	install := f.AsAdmin(controlplane.Binary(t, "helm"), "install", "steadwatch", chart,
 		"--namespace=steadwatch-system", "--create-namespace", "--values=-")
 	install.Stdin = strings.NewReader(e2e.CodeBlock(t, tlsGuide, "With Helm", "yaml"))
 	e2e.Output(t, install)
