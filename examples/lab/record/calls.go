@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -193,6 +192,9 @@ type recordedStore struct {
 	g *goroutine
 }
 
+// Add is the same as Update in client-go's store.
+func (s recordedStore) Add(obj any) error { return s.Update(obj) }
+
 func (s recordedStore) Update(obj any) error {
 	finish := s.g.breakpoint("store", "store")
 	defer finish("stores " + describe("", obj).Name)
@@ -210,12 +212,33 @@ func (s recordedStore) GetByKey(key string) (any, bool, error) {
 	item, exists, err := s.Indexer.GetByKey(key)
 	if exists {
 		s.g.p.update(func(*state) { s.g.worker.Read = []object{describe("", item)} })
-		finish("reads " + key + " from the store")
+		finish("reads " + key + " from the cache")
 	} else {
 		s.g.p.update(func(*state) { s.g.worker.Error = "NotFound" })
-		finish("does not find " + key + " in the store")
+		finish("does not find " + key + " in the cache")
 	}
 	return item, exists, err
+}
+
+// recordedHandler notes which callback of the event handler the informer calls.
+type recordedHandler struct {
+	handler cache.ResourceEventHandler
+	p       *pipeline
+}
+
+func (h recordedHandler) OnAdd(obj any, isInInitialList bool) {
+	h.p.callback = describe("AddFunc", obj)
+	h.handler.OnAdd(obj, isInInitialList)
+}
+
+func (h recordedHandler) OnUpdate(old, obj any) {
+	h.p.callback = describe("UpdateFunc", obj)
+	h.handler.OnUpdate(old, obj)
+}
+
+func (h recordedHandler) OnDelete(obj any) {
+	h.p.callback = describe("DeleteFunc", obj)
+	h.handler.OnDelete(obj)
 }
 
 // recordedQueue wraps the methods of the workqueue that the handler and the workers call.
@@ -226,8 +249,8 @@ type recordedQueue struct {
 
 func (q recordedQueue) Add(key string) {
 	finish := q.g.breakpoint("Add", "handler")
-	defer finish("enqueues " + key)
-	q.g.p.update(func(state *state) { state.Handled, state.Popped = slices.Concat(state.Handled, state.Popped), nil })
+	defer finish("calls " + q.g.p.callback.Type + ", which enqueues " + key)
+	q.g.p.update(func(state *state) { state.Handled, state.Popped = append(state.Handled, q.g.p.callback), nil })
 	q.TypedRateLimitingInterface.Add(key)
 }
 

@@ -17,11 +17,12 @@ import (
 // fooController is the controller whose lines the page shows.
 // It copies spec.replicas of each Foo to the Foo's status.
 type fooController struct {
-	source cache.ListerWatcher
-	fifo   cache.Queue
-	store  cache.Indexer
-	queue  workqueue.TypedRateLimitingInterface[string]
-	foos   client.FooInterface
+	source  cache.ListerWatcher
+	fifo    cache.Queue
+	indexer cache.Indexer
+	handler cache.ResourceEventHandler
+	queue   workqueue.TypedRateLimitingInterface[string]
+	foos    client.FooInterface
 }
 
 // runReflector lists, then watches, and appends each
@@ -41,20 +42,38 @@ func (c *fooController) processDeltas() {
 	}
 }
 
-// process updates the store, and then calls the handler.
-func (c *fooController) process(deltas any, _ bool) (err error) {
+// process updates the cache, and then calls the event handler.
+func (c *fooController) process(deltas any, isInInitialList bool) error {
 	delta := deltas.(cache.Deltas)[0] // a RealFIFO pops one at a time
-	if delta.Type == cache.Deleted {
-		err = c.store.Delete(delta.Object)
-	} else {
-		err = c.store.Update(delta.Object)
+	old, isCached, err := c.indexer.Get(delta.Object)
+	if err != nil {
+		return err
 	}
-	c.handle(delta.Object)
+	switch {
+	case delta.Type == cache.Deleted:
+		err = c.indexer.Delete(delta.Object)
+		c.handler.OnDelete(delta.Object)
+	case isCached:
+		err = c.indexer.Update(delta.Object)
+		c.handler.OnUpdate(old, delta.Object)
+	default:
+		err = c.indexer.Add(delta.Object)
+		c.handler.OnAdd(delta.Object, isInInitialList)
+	}
 	return err
 }
 
-// handle is the event handler. obj can be a tombstone.
-func (c *fooController) handle(obj any) {
+// newHandler returns what you would pass to AddEventHandler.
+func (c *fooController) newHandler() cache.ResourceEventHandler {
+	return cache.ResourceEventHandlerFuncs{
+		AddFunc:    c.enqueue,
+		UpdateFunc: func(_, obj any) { c.enqueue(obj) },
+		DeleteFunc: c.enqueue,
+	}
+}
+
+// enqueue accepts a Foo or a tombstone.
+func (c *fooController) enqueue(obj any) {
 	key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(obj)
 	if err == nil {
 		c.queue.Add(key)
@@ -78,14 +97,14 @@ func (c *fooController) runWorker(ctx context.Context) {
 
 func (c *fooController) reconcile(ctx context.Context, key string) error {
 	namespace, name, _ := cache.SplitMetaNamespaceKey(key)
-	foo, err := listers.NewFooLister(c.store).Foos(namespace).Get(name)
+	foo, err := listers.NewFooLister(c.indexer).Foos(namespace).Get(name)
 	if apierrors.IsNotFound(err) {
 		return nil // the Foo was deleted
 	}
 	if err != nil || foo.Status.AvailableReplicas == foo.Spec.Replicas {
 		return err
 	}
-	foo = foo.DeepCopy() // the original belongs to the store
+	foo = foo.DeepCopy() // the original belongs to the cache
 	foo.Status.AvailableReplicas = foo.Spec.Replicas
 	_, err = c.foos.UpdateStatus(ctx, foo, metav1.UpdateOptions{})
 	return err

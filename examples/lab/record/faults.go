@@ -72,7 +72,7 @@ func undecodable(r *recorder) {
 		both.ours.reportReflector("continues, and its ListerWatcher reports: " + err.Error())
 	}
 	r.step("Someone stores a Foo whose spec.replicas is a string, which does not fit the integer of the Go type.")
-	r.ask("A user will now change web, which is valid. Does that change reach the store of client-go alone?", "No", "Yes", "No")
+	r.ask("A user will now change web, which is valid. Does that change reach the cache of client-go alone?", "No", "Yes", "No")
 	both.each(func(p *pipeline) { p.scale("web", 2) })
 	lists := both.alone.current().Lists
 	waitUntil("client-go has relisted", func() bool { return both.alone.current().Lists > lists })
@@ -81,7 +81,7 @@ func undecodable(r *recorder) {
 	r.step("client-go's typed client decodes a list as a whole, so every list fails and no watch follows, " +
 		"while Steadwatch skips only the bad object.")
 	both.ours.settle()
-	r.step("With client-go alone, one object has stopped all Foos, and after a restart the store would never sync, " +
+	r.step("With client-go alone, one object has stopped all Foos, and after a restart the cache would never sync, " +
 		"so no worker would even start.")
 	both.each(func(p *pipeline) { p.scale("bad", 1) })
 	both.alone.applyList()
@@ -120,7 +120,8 @@ func silentWatch(r *recorder) {
 		p.freezeWatches(faultproxy.Rule{URL: "/foos", OpenWatchesOnly: true})
 		p.scale("web", 2)
 	})
-	r.step("A proxy keeps the watch of Foos open but forwards nothing, not even its end, and a user changes web.")
+	r.step("A proxy keeps the watch of Foos open but forwards nothing, not even its end, and a user changes web. " +
+		"client-go's HTTP/2 pings find only a dead connection, and this one is alive.")
 	r.ask("The watch stays silent. What does client-go's Reflector do?",
 		"It keeps waiting", "It logs an error", "It relists", "It keeps waiting")
 	both.ours.waitForEvents()
@@ -141,7 +142,7 @@ func silentWatch(r *recorder) {
 	both.ours.applyList()
 	both.ours.settle()
 	r.step("After three failed watches, Steadwatch falls back to relists, so the change is reconciled, " +
-		"although the store is stale between relists.")
+		"although the cache is stale between relists.")
 	r.ask("The watches stay silent. Which /healthz will fail?",
 		"Only the one with the canary", "Both", "Neither", "Only the one with the canary")
 	waitUntil("/healthz fails", func() bool { return !strings.HasPrefix(both.ours.probe(), "200") })

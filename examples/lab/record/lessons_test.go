@@ -25,7 +25,7 @@ var lessons = map[string][]lesson{
 	"change": {
 		{"sends the whole object", `events=\[MODIFIED web 2/1\] fifo=\[\] store=\[web 1/1\]`},
 		{"called a delta", `events=\[\] fifo=\[Updated web 2/1\] store=\[web 1/1\]`},
-		{"first updates the store", `store=\[web 2/1\] queue=\[\]`},
+		{"first updates the Indexer", `store=\[web 2/1\] queue=\[\]`},
 		{"enqueues only the key", `queue=\[lab/web\] dirty=\[lab/web\] processing=\[\]`},
 		{"enters the processing set", `queue=\[\] dirty=\[\] processing=\[lab/web\]`},
 		{"comes back as an event", `api=\[web 2/2\] .* events=\[MODIFIED web 2/2\] fifo=\[\] store=\[web 2/1\]`},
@@ -33,6 +33,7 @@ var lessons = map[string][]lesson{
 	},
 	"start": {
 		{"mail gets none", `fifo=\[Replaced db 1/1, Replaced web 2/1\]`},
+		{"calls AddFunc", `handled=\[AddFunc db 1/1, AddFunc web 2/1\]`},
 		{"has synced", `queue=\[lab/db lab/web\]`},
 		{"never learns", `store=\[db 1/1, web 2/2\]`},
 	},
@@ -56,13 +57,16 @@ var lessons = map[string][]lesson{
 	},
 	"resync": {
 		{"sends no request", `api=\[web 2/1\] lists=1 watches=1 .* fifo=\[Sync web 1/1\]`},
+		{"calls UpdateFunc", `handled=\[UpdateFunc web 1/1\]`},
 		{"same stale version", `workers=\[web 1/1\]`},
 		{"finally", `store=\[web 2/2\]`},
 	},
 	"relist": {
 		{"then deletes db", `api=\[web 1/1\] .*410.* store=\[db 1/1, web 1/1\]`},
 		{"gets a tombstone", `lists=2 .* fifo=\[Deleted \(tombstone\) db 1/1, Replaced web 1/1\]`},
-		{"repairs the store", `store=\[web 1/1\]`},
+		{"repairs the cache", `store=\[web 1/1\]`},
+		{"DeleteFunc receives", `handled=\[DeleteFunc \(tombstone\) db 1/1\]`},
+		{"calls UpdateFunc", `handled=\[UpdateFunc web 1/1\]`},
 		{"does not find db", `processing=\[lab/db\] .*NotFound`},
 	},
 	"own-write": {
@@ -104,10 +108,10 @@ func summarize(s step) string {
 	for _, s := range s.States {
 		q, workers := s.Workqueue, s.Workers
 		lines = append(lines, fmt.Sprintf("api=%s lists=%d watches=%d %s events=%s fifo=%s store=%s "+
-			"queue=%v dirty=%v processing=%v delayed=%v failures=%v workers=%s %s healthz=%s",
+			"queue=%v dirty=%v processing=%v delayed=%v failures=%v workers=%s %s handled=%s healthz=%s",
 			list(s.APIServer...), s.Lists, s.Watches, s.WatchStatus, list(s.Events...), list(s.FIFO...), list(s.Store...),
 			q.Queue, q.Dirty, q.Processing, q.Delayed, q.Failures,
-			list(slices.Concat(workers[0].Read, workers[1].Read)...), workers[0].Error, s.Healthz))
+			list(slices.Concat(workers[0].Read, workers[1].Read)...), workers[0].Error, list(s.Handled...), s.Healthz))
 	}
 	return strings.Join(lines, "\n")
 }

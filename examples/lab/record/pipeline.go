@@ -57,6 +57,9 @@ type pipeline struct {
 	fifoLength                                         fifoLength
 	queue                                              *observedWorkqueue
 
+	// callback is the latest call of the event handler. Only the informer's goroutine uses it.
+	callback object
+
 	mu        sync.Mutex
 	state     state
 	allPopped []object
@@ -104,13 +107,15 @@ func (p *pipeline) start() {
 	source, foos := recordedSource{p.source, p}, client.NewForConfigOrDie(p.config()).Foos(p.namespace)
 	requests := &cache.ListWatch{ListWithContextFunc: source.ListWithContext, WatchFuncWithContext: source.WatchWithContext}
 	controllerFor := func(g *goroutine) *fooController {
-		return &fooController{
-			source: listThenWatch{requests},
-			fifo:   recordedFIFO{fifo, g},
-			store:  recordedStore{p.store, g},
-			queue:  recordedQueue{p.queue, g},
-			foos:   recordedClient{foos, g},
+		c := &fooController{
+			source:  listThenWatch{requests},
+			fifo:    recordedFIFO{fifo, g},
+			indexer: recordedStore{p.store, g},
+			queue:   recordedQueue{p.queue, g},
+			foos:    recordedClient{foos, g},
 		}
+		c.handler = recordedHandler{c.newHandler(), p}
+		return c
 	}
 	newGoroutine := func(name string, worker *workerState) *goroutine {
 		return &goroutine{name: name, p: p, worker: worker, starting: make(chan string), finished: make(chan call, 1)}

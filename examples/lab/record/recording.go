@@ -74,7 +74,7 @@ type call struct {
 	Result string
 }
 
-// object is a version of a Foo. In an event or a delta, it has a Type.
+// object is a version of a Foo. In an event, a delta or a callback, it has a Type.
 type object struct {
 	Type                  string `json:",omitempty"`
 	Name                  string

@@ -43,7 +43,7 @@ func TestTeachingPage(t *testing.T) {
 	p.want("document.querySelector('.running').innerText", "c.queue.Add(key)")
 	p.want("[...document.querySelectorAll('.workqueue .slot')].map(slot => slot.querySelectorAll('.chip').length)", "0,1,1,0")
 
-	p.show(1280, 800, "light")
+	p.show(1366, 650, "light")
 	p.walkThroughAllSteps()
 	p.checkPredictions()
 	p.checkButtons()
@@ -55,7 +55,7 @@ func TestTeachingPage(t *testing.T) {
 
 	if *update {
 		for _, scheme := range []string{"light", "dark"} {
-			p.show(1280, 820, scheme, &emulation.MediaFeature{Name: "prefers-reduced-motion", Value: "reduce"})
+			p.show(1280, 780, scheme, &emulation.MediaFeature{Name: "prefers-reduced-motion", Value: "reduce"})
 			p.goTo("processing/3")
 			p.eval("document.activeElement.blur(), scrollTo(0, 0)")
 			p.picture("../../../docs/images/pipeline-" + scheme + ".png")
@@ -70,6 +70,13 @@ func TestTeachingPage(t *testing.T) {
 		}
 	}
 }
+
+// hiddenEssentials lists the sentence, the running lines and the columns' headings that are off
+// screen or covered.
+const hiddenEssentials = `[...document.querySelectorAll('#sentence, .running, .pair h2')].filter(e => {
+	const {left, top, height} = e.getBoundingClientRect()
+	return !e.contains(document.elementFromPoint(left + 20, top + height / 2))
+}).map(e => e.innerText)`
 
 // walkThroughAllSteps presses the right arrow key from the first step to the last step, and then the left arrow key.
 func (p teachingPage) walkThroughAllSteps() {
@@ -106,6 +113,7 @@ func (p teachingPage) walkThroughAllSteps() {
 				'too wide: ' + (document.scrollingElement.scrollWidth > document.scrollingElement.clientWidth),
 				'undefined: ' + /undefined|NaN|\[object/.test(document.body.innerText)]`,
 				fmt.Sprintf("%s,%d objects,too wide: false,undefined: false", s.Sentence, s.Objects))
+			p.want("'hidden: [' + "+hiddenEssentials+" + ']'", "hidden: []")
 			p.press(key)
 		}
 		slices.Reverse(steps)
@@ -136,8 +144,11 @@ func (p teachingPage) checkButtons() {
 
 func (p teachingPage) checkPlay() {
 	const button = "document.querySelector('#play').innerText"
-	p.goTo("queued/1")
-	p.eval("document.querySelector('#next').focus()")
+	p.goTo("queued/2")
+	p.eval("document.querySelector('#back').focus()")
+	p.press(" ")
+	p.until("Space to press the focused button", "location.hash == '#queued/1'")
+	p.eval("document.activeElement.blur()")
 	p.press(" ")
 	p.until("playing to stop at the question", "document.querySelector('#position').innerText.startsWith('3 of') && "+button+" == 'Play'")
 
