@@ -103,7 +103,11 @@ func (s *snapshot) watchActivity(namespace string) string {
 	for _, w := range s.watches {
 		if w.affects(namespace) {
 			resource, _, _ := strings.Cut(w.Resource, ".") // without the group
-			all = append(all, resource+w.location(namespace)+" active "+age(w.LastWatchActivity)+" ago")
+			activity := " active " + age(w.LastWatchActivity) + " ago"
+			if w.NotInstalled {
+				activity = " not installed"
+			}
+			all = append(all, resource+w.location(namespace)+activity)
 			if w.Lag >= time.Second {
 				lags += "\n" + resource + w.location(namespace) + " at least " + duration.HumanDuration(w.Lag) + " behind"
 			}
