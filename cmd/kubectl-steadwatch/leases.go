@@ -47,8 +47,9 @@ func findLeases(ctx context.Context, k *kubectl, filter string) ([]object, error
 		return name != "" && name != lease.Metadata.Name || !hasHolderPod(ctx, k, lease)
 	})
 	if len(leases) == 0 {
-		return nil, errors.New("no leader found: check that the controller is running, and that --lease (if set) names its Lease. " +
-			"If the controller runs outside the cluster, open its debug address instead, by default http://localhost:8082")
+		return nil, errors.New("found no leader that runs in a pod. If the controller runs outside the cluster, as in the demo, " +
+			"open its debug address instead, by default http://localhost:8082. " +
+			"Otherwise, check that it is running, and that --lease (if set) names its Lease")
 	}
 	return leases, nil
 }

@@ -41,7 +41,7 @@ func TestKubectl(t *testing.T) {
 	expect("explain", 2, "the command must be 'explain TYPE[/NAME]'")
 	expect("queue -o yaml", 2, "--output=yaml: want text or json")
 	expect("queue --context elsewhere", 2, "elsewhere")
-	expect("queue", 2, "no leader found")
+	expect("queue", 2, "found no leader that runs in a pod")
 	expect("queue", 2, "If the controller runs outside the cluster")
 
 	f.Must(f.ControlPlane.ApplyFile(t.Context(), "../../../manifests/crd"))
@@ -51,7 +51,8 @@ func TestKubectl(t *testing.T) {
 	f.CreateApp()
 	f.RollOut()
 	f.ApplyWebApp("sharded", "steadwatch.tejo.dev/shard: blue", "configRef: settings")
-	expect("explain webapp/web -n NS", 2, "Ready: all 2 pods are up to date and available\nerror: ") // the leader has no pod
+	expect("explain webapp/web -n NS", 2, "Ready: all 2 pods are up to date and available\nerror: ")
+	expect("explain webapp/web -n NS", 2, "found no leader that runs in a pod")
 
 	pod, _, _ := strings.Cut(f.WaitForNewLeader(""), "_")
 	connections := startKubelet(f, pod)
