@@ -137,3 +137,10 @@ func TestRefusedReplicaSetIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestSinglePodIsReportedInTheSingular(t *testing.T) {
+	d := parse[*appsv1.Deployment](`{spec: {replicas: 1}, status: {replicas: 1, updatedReplicas: 1, availableReplicas: 1}}`)
+	if got, want := rolloutState(d, ""), status.Ready("Available", "the pod is up to date and available"); got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

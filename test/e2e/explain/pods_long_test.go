@@ -99,7 +99,7 @@ func TestStatusNamesThePodAndItsCause(t *testing.T) {
 	for _, cause := range causes {
 		setDeploymentStatusOf(f, cause.Name, `{"readyReplicas": 1, "availableReplicas": 1}`)
 		message := f.WaitForConditionOf(cause.Name, "Ready", "True Available")
-		f.Check(cause.Name, e2e.Equal(message, "all 1 pods are up to date and available"))
+		f.Check(cause.Name, e2e.Equal(message, "the pod is up to date and available"))
 	}
 }
 
