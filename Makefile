@@ -9,7 +9,7 @@ CONTROLPLANE = $(COMPILE) -ldflags=-w -o bin/ ./cmd/controlplane && bin/controlp
 
 .PHONY: help
 help: ## list the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "%-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "%-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## compile the controller, the kubectl plugin and the other programs in cmd/ into bin/
@@ -28,16 +28,24 @@ lab: ## follow one change through the informer pipeline, on a local control plan
 record: ## record the scenes of docs/tutorials/pipeline.html again, on a local control plane
 	@$(COMPILE) -C examples -ldflags=-w -o ../bin/ ./lab/record && bin/record docs/tutorials/pipeline.html
 
-# "make test" tests the packages in these directories, and "make test-e2e" tests all other packages.
-QUICK_TESTS = ^(pkg/|cmd/|docs$$|test/e2e/smoke$$)
+# "make test-integration" tests the packages in these directories, and "make test-e2e" tests all other packages.
+INTEGRATION_TESTS = ^(pkg/|cmd/|docs$$|test/e2e/smoke$$)
 
 .PHONY: test
-test: ## test the library and both controllers, on a real API server; WHAT=webapp selects from all packages; ARGS are flags for go test
-	WHAT=$${WHAT:-'$(QUICK_TESTS)'} hack/goenv.sh hack/test.sh $(ARGS)
+test: ## run the unit tests, and test the four faults and both controllers on a real API server; WHAT=webapp runs all tests of one subject
+ifeq ($(WHAT)$(EXCEPT)$(ARGS),)
+	@hack/goenv.sh hack/test-quick.sh
+else
+test: test-integration
+endif
+
+.PHONY: test-integration
+test-integration: ## run all tests of pkg and cmd, with the large simulations and the system tests; ARGS are flags for go test
+	WHAT=$${WHAT:-'$(INTEGRATION_TESTS)'} hack/goenv.sh hack/test.sh $(ARGS)
 
 .PHONY: test-e2e
 test-e2e: ## run the remaining tests: the end-to-end tests, the examples and the tools
-	EXCEPT='$(QUICK_TESTS)' hack/goenv.sh hack/test.sh $(ARGS)
+	EXCEPT='$(INTEGRATION_TESTS)' hack/goenv.sh hack/test.sh $(ARGS)
 
 .PHONY: test-race
 test-race: ## run both sets of tests with the race detector; this recompiles everything and needs a C compiler
@@ -85,9 +93,11 @@ verify: ## run the static checks; CHECKS selects from: lint macos logs comments 
 generate: ## regenerate the deepcopy functions, clientset, listers, apply configurations, CRDs, manifests/install.yaml and the chart's copies
 	hack/goenv.sh hack/update-codegen.sh
 
+EXAMPLE_WORKLOAD = --keys count=1000,takes=5ms --keys count=10,takes=30s,failing,namespace=b --workers 8
+
 .PHONY: simulate
 simulate: ## compare Steadwatch's queue with client-go's on a simulated workload; ARGS=-h lists the flags
-	@hack/goenv.sh go build -C examples -ldflags=-w -o ../bin/ ./simulate && bin/simulate $(ARGS)
+	@hack/goenv.sh go build -C examples -ldflags=-w -o ../bin/ ./simulate && bin/simulate $(or $(ARGS),$(EXAMPLE_WORKLOAD))
 
 .PHONY: up
 up: ## start a control plane in .run/ and leave it running

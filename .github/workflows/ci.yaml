@@ -29,7 +29,7 @@ jobs:
         go-version: "1.26"
         cache-dependency-path: "**/go.sum"
     - run: make demo ARGS=-once
-    - run: env -u CI make test test-e2e
+    - run: env -u CI make test test-integration test-e2e
 
   # The library supports two versions of client-go, and go.mod has the older one.
   next-client-go:

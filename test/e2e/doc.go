@@ -13,7 +13,7 @@
 //	install           manifests, the Helm chart, RBAC, alerts, the dashboard, the image, releases
 //	manager           the process: flags, leader election, probes and shards
 //	scaffold          the projects that cmd/scaffold creates, and the tutorial
-//	smoke             one test of each controller, for "make test"
+//	smoke             one test of each fault and each controller, for "make test"
 //	sweep             the sweeps of both controllers
 //	webapp            the WebApp controller
 //
