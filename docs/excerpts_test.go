@@ -10,13 +10,15 @@ import (
 )
 
 // Every block of Go in these pages must be quoted from the examples, which are compiled and tested.
+// TestTutorial checks the blocks in first-operator.md.
 func TestExcerptsMatchTheExamples(t *testing.T) {
 	sources := read(t, "../examples/*.go") + read(t, "../examples/*/main.go") + read(t, "../examples/*/sweep_test.go") +
 		read(t, "../examples/billing/*.go") + read(t, "../pkg/controller/reconcile/child/recipes_system_test.go") +
 		read(t, "../pkg/controller/applicationroute/dependencies.go") + read(t, "../pkg/process/*/example_test.go") +
 		read(t, "../test/e2e/migrate/registry_test.go")
 	for _, page := range []string{
-		"tutorials/*.md", "guides/by-hand.md", "guides/caches.md", "guides/children.md", "guides/deploy-an-operator.md",
+		"../README.md", "tutorials/pipeline.md", "tutorials/first-sweep.md",
+		"guides/by-hand.md", "guides/caches.md", "guides/children.md", "guides/deploy-an-operator.md",
 		"guides/embed.md", "guides/external-system.md", "guides/platforms.md", "guides/sweep.md",
 	} {
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
@@ -94,7 +96,7 @@ func read(t *testing.T, pattern string) (text string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		text += strings.ReplaceAll(string(content), "\t", "")
+		text += regexp.MustCompile(`\t|(?m:^(    )+)`).ReplaceAllString(string(content), "")
 	}
 	return text
 }

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -36,43 +37,41 @@ func run(ctx context.Context, options *manager.Options) error {
 	if err != nil {
 		return err
 	}
-	c := &nodeController{kube: kubernetes.NewForConfigOrDie(m.Config)}
+	c := &cordon{client: kubernetes.NewForConfigOrDie(m.Config).CoreV1().Nodes()}
 	if err := m.Add(ctx, "node", controller.Options{}, c.setUp); err != nil {
 		return err
 	}
 	return m.Run(ctx)
 }
 
-type nodeController struct {
-	kube  kubernetes.Interface
-	nodes corelisters.NodeLister
+type cordon struct {
+	client coreclient.NodeInterface
+	lister corelisters.NodeLister
 }
 
-// setUp requests the Node informer and registers the event handler that adds keys to queue. It
-// returns the informer and the reconcile function.
-func (c *nodeController) setUp(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
-	// Most of a Node is its list of images, so cache only what is read. The conditions are for the
-	// metrics and for explain.
-	options := shared.Options{LabelSelector: "example.com/maintenance", Fields: []string{"spec.unschedulable", "status.conditions"}}
-	nodes := shared.ClusterWide[*corev1.Node](scope, corev1.SchemeGroupVersion.WithResource("nodes"), options)
+func (c *cordon) setUp(s *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
+	resource := corev1.SchemeGroupVersion.WithResource("nodes")
+	nodes := shared.ClusterWide[*corev1.Node](s, resource, shared.Options{
+		LabelSelector: "example.com/maintenance",
+		// Cache only what reconcile and the metrics read.
+		Fields: []string{"spec.unschedulable", "status.conditions"},
+	})
 	nodes.AddEventHandler(queue.EnqueueSelf())
-	c.nodes = corelisters.NewNodeLister(nodes.GetIndexer())
+	c.lister = corelisters.NewNodeLister(nodes.GetIndexer())
 	return manager.Controller{Primary: nodes, Reconcile: c.reconcile}, nil
 }
 
-func (c *nodeController) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
-	node, err := c.nodes.Get(key.Name)
-	switch {
-	case apierrors.IsNotFound(err): // deleted, or no longer labeled
-		return controller.Result{}, nil
-	case err != nil:
-		return controller.Result{}, err
-	case node.Spec.Unschedulable:
+func (c *cordon) reconcile(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+	node, err := c.lister.Get(key.Name)
+	if apierrors.IsNotFound(err) { // deleted, or no longer labeled
 		return controller.Result{}, nil
 	}
-	// The cached Node lacks most fields, so the API server would refuse an Update. The
-	// resourceVersion makes the patch fail if the cached Node is stale.
-	patch := fmt.Appendf(nil, `{"metadata": {"resourceVersion": %q}, "spec": {"unschedulable": true}}`, node.ResourceVersion)
-	_, err = c.kube.CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+	if err != nil || node.Spec.Unschedulable {
+		return controller.Result{}, err
+	}
+	// The resourceVersion makes the patch fail if the cached Node is stale.
+	const format = `{"metadata": {"resourceVersion": %q}, "spec": {"unschedulable": true}}`
+	patch := fmt.Appendf(nil, format, node.ResourceVersion)
+	_, err = c.client.Patch(ctx, key.Name, types.MergePatchType, patch, metav1.PatchOptions{})
 	return controller.Result{}, err // an error requeues the key with backoff
 }

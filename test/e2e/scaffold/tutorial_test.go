@@ -22,6 +22,7 @@ import (
 func TestTutorial(t *testing.T) {
 	controlplane.Binary(t, "kube-controller-manager")
 	dir := e2e.NewProject(t)
+	checkExcerpts(t, dir)
 	writeFile(t, dir+"/../go.work", "go 1.26.0\n\nuse ./steadwatch\n")
 	tableTest := dir + "/pkg/controller/website/reconcile_test.go"
 	writeFile(t, tableTest, e2e.CodeBlock(t, "docs/guides/unit-test.md", "A table test", "go"))
@@ -34,6 +35,21 @@ func TestTutorial(t *testing.T) {
 
 	t.Run("a failed step changes no file", func(t *testing.T) { testFailedGeneration(t, dir) })
 	t.Run("install and uninstall", func(t *testing.T) { testInstallation(t, dir) })
+}
+
+// checkExcerpts requires that each block of Go in the tutorial is quoted from the new project.
+func checkExcerpts(t *testing.T, dir string) {
+	t.Helper()
+	read := func(file string) string { return strings.ReplaceAll(e2e.ReadFile(t, file), "\t", "") }
+	blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read("../../../docs/tutorials/first-operator.md"), -1)
+	if len(blocks) == 0 {
+		t.Error("got no block of Go in the tutorial, want at least one")
+	}
+	for _, block := range blocks {
+		if !strings.Contains(read(dir+"/pkg/controller/website/controller.go"), block[1]) {
+			t.Errorf("the new project does not have these lines; copy them again:%s", block[1])
+		}
+	}
 }
 
 // follow applies the diffs and runs the commands of a page, from the given heading to its end.
