@@ -26,6 +26,8 @@ func TestExplainNamesAHungCredentialPlugin(t *testing.T) {
 	hang := filepath.Join(t.TempDir(), "hang")
 	const apiVersion = "client.authentication.k8s.io/v1"
 	o := f.ManagerOptions()
+	// The open watch needs no credential, and would otherwise keep working for up to an hour.
+	o.WatchIdleTimeout = 10 * time.Second
 	credential := fmt.Sprintf(`{"apiVersion": %q, "kind": "ExecCredential",
 		"status": {"token": %q, "expirationTimestamp": "2000-01-01T00:00:00Z"}}`, apiVersion, o.Config.BearerToken)
 	o.Config = rest.AnonymousClientConfig(o.Config)
