@@ -64,9 +64,9 @@ test-long: ## run the tests that take minutes: sweeps, faults, failovers, soak, 
 	hack/test-long.sh $(ARGS)
 
 .PHONY: test-nightly
-test-nightly: ## test the image, run the simulations with all seeds, and run "make test-race", on the pinned version of Kubernetes
+test-nightly: ## test the image, run the library's tests with all seeds, and run "make test-race", on the pinned version of Kubernetes
 	$(MAKE) test-long LONG_TESTS='TestImage|TestImageArchive'
-	WHAT='^pkg/(informer|controller)$$' hack/goenv.sh hack/test.sh -tags long -timeout 90m -run AllSeeds
+	WHAT='^pkg/' hack/goenv.sh hack/test.sh -tags long -timeout 90m -run AllSeeds
 	$(MAKE) test-race
 
 .PHONY: test-next-client-go

@@ -12,6 +12,11 @@ if [ -z "$tests" ]; then
   exit 1
 fi
 
+# With the race detector, the library's tests with all seeds take hours. "make test-nightly" runs them without it.
+if [ -z "${LONG_TESTS-}" ]; then
+  tests=$(grep -v '^pkg/.*AllSeeds$' <<<"$tests")
+fi
+
 directories=$(cut -d' ' -f1 <<<"$tests" | sort -u | paste -sd '|' -)
 names=$(cut -d' ' -f2 <<<"$tests" | paste -sd '|' -)
 
