@@ -120,6 +120,11 @@ func (s recordedSource) WatchWithContext(ctx context.Context, o metav1.ListOptio
 				}
 			})
 			buffer <- e
+			// The Reflector stops the watch after an error event. client-go can then report the
+			// closed response body as a second error event, which the Reflector never reads.
+			if e.Type == watch.Error {
+				return
+			}
 		}
 	}()
 	return buffered, nil

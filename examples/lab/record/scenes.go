@@ -189,7 +189,7 @@ func relist(r *recorder) {
 	r.step("The cache holds two Foos, and the Reflector has listed once.")
 	release := p.proxy.Add(faultproxy.Rule{Match: func(r *http.Request) bool { return !faultproxy.IsWatch(r) }, Freeze: true})
 	p.proxy.ExpireWatches("/foos")
-	p.waitForWatchStatus("410")
+	p.waitForWatchStatus("410 Expired")
 	p.reportReflector("receives an error event")
 	r.step("The watch ends with the status 410, which means that the API server no longer has the history from which it could continue.")
 	p.isWatchBroken = true
