@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the long tests, which are those in files with the build tag "long", with the race detector.
-# LONG_TESTS can select some of them, as in "TestImage|TestRelease". Arguments are flags for go test.
+# LONG_TESTS can select some of them, as in "TestImage|TestRelease". By default, all of them run except
+# the library's tests with all seeds. Arguments are flags for go test.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
@@ -12,7 +13,7 @@ if [ -z "$tests" ]; then
   exit 1
 fi
 
-# With the race detector, the library's tests with all seeds take hours. "make test-nightly" runs them without it.
+# The library's tests with all seeds are too slow for the race detector. "make test-nightly" runs them without it.
 if [ -z "${LONG_TESTS-}" ]; then
   tests=$(grep -v '^pkg/.*AllSeeds$' <<<"$tests")
 fi
