@@ -38,7 +38,10 @@ func TestReadYourWrites(t *testing.T) {
 	defer thaw()
 	factory := shared.NewFactory(f.Intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 		if r.URL.Query().Has("watch") {
-			<-frozen.Done()
+			select {
+			case <-frozen.Done():
+			case <-r.Context().Done(): // The informer relists if another test creates a namespace during the sync.
+			}
 		}
 		return next.RoundTrip(r)
 	}), shared.FactoryOptions{Namespaces: []string{f.Namespace}})
@@ -129,7 +132,7 @@ func TestEvictionCountsAsDelete(t *testing.T) {
 
 			factory := shared.NewFactory(f.Intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 				if r.URL.Query().Has("watch") {
-					<-ctx.Done()
+					<-r.Context().Done()
 				}
 				return next.RoundTrip(r)
 			}), shared.FactoryOptions{Namespaces: []string{f.Namespace}})
