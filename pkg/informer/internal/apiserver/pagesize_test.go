@@ -1,13 +1,13 @@
+//go:debug randseednop=0
+
 package apiserver
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
-	"net/http"
+	"flag"
+	globalrand "math/rand"
+	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,120 +15,179 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/pager"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
 
+	"github.com/steadwatch/steadwatch/pkg/internal/await"
 	"github.com/steadwatch/steadwatch/pkg/internal/wire"
 )
 
-// pagingServer serves a list in pages. A continue token expires five minutes after the first page.
-type pagingServer struct {
-	objects int
-	// admit returns the delay and the status code for a page with the given number of objects.
-	admit func(objects int) (time.Duration, int)
+var seed = flag.Uint64("seed", 0, "the seed of the first random server")
 
-	firstPageAt time.Time
-	limits      []int
-}
+// never is the time after which the tests give up on a list.
+const never = 2 * time.Hour
 
-func (s *pagingServer) RoundTrip(r *http.Request) (*http.Response, error) {
-	first, _ := strconv.Atoi(r.URL.Query().Get("continue"))
-	limit, _ := strconv.Atoi(r.URL.Query().Get("limit"))
-	s.limits = append(s.limits, limit)
-	if first == 0 {
-		s.firstPageAt = time.Now()
-	} else if time.Since(s.firstPageAt) > 5*time.Minute {
-		return respondAfter(r, time.Millisecond, http.StatusGone,
-			`{"apiVersion":"v1","kind":"Status","status":"Failure","reason":"Expired","code":410}`)
-	}
-	count, token := s.objects-first, ""
-	if count > limit {
-		count, token = limit, strconv.Itoa(first+limit)
-	}
-	delay, code := s.admit(count)
-	if code != http.StatusOK {
-		return respondAfter(r, delay, code, "")
-	}
-	const list = `{"metadata":{"resourceVersion":"1","continue":%q},"items":[{}%s]}`
-	return respondAfter(r, delay, code, fmt.Sprintf(list, token, strings.Repeat(",{}", count-1)))
-}
+// listFunc returns when it has listed all objects, or when ctx is canceled.
+type listFunc func(context.Context, Client)
 
-// wantListWithin fails the test unless a Client lists all objects of s in the given time.
-func (s *pagingServer) wantListWithin(t *testing.T, resource schema.GroupResource, timeout time.Duration) {
+// run returns how long a list takes on a new server, and the limits of its requests.
+func (m serverModel) run(t *testing.T, list listFunc) (took time.Duration, limits []int) {
+	globalrand.Seed(int64(m.seed)) //nolint:staticcheck // wait.Jitter has no other source.
 	synctest.Test(t, func(t *testing.T) {
-		connection, err := Connect(&rest.Config{Transport: s}, schema.GroupVersion{Group: resource.Group, Version: "v1"})
+		server := &pagingServer{serverModel: m, start: time.Now()}
+		resource := schema.ParseGroupResource(m.resource)
+		connection, err := Connect(&rest.Config{Transport: server}, schema.GroupVersion{Group: resource.Group, Version: "v1"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		ctx, cancel := context.WithTimeout(klog.NewContext(t.Context(), klog.Logger{}), never)
 		defer cancel()
-		client, item := Client{Connection: connection, Resource: resource.Resource}, &metav1.Status{}
-		list, err := client.List(ctx, 0, func(wire.Raw) runtime.Object { return item }, func(error) {})
-		if err != nil || len(list.Items) != s.objects {
-			t.Errorf("got the error %v after the limits %v, want %d objects within %v", err, s.limits, s.objects, timeout)
+		list(ctx, Client{Connection: connection, Resource: resource.Resource})
+		took = time.Since(server.start)
+		limits = server.limits
+	})
+	return took, limits
+}
+
+// runOurs runs Client.List, and checks that a list that ends is complete.
+func (m serverModel) runOurs(t *testing.T) (took time.Duration, limits []int) {
+	item := &metav1.Status{}
+	return m.run(t, func(ctx context.Context, c Client) {
+		list, err := c.List(ctx, 0, func(wire.Raw) runtime.Object { return item }, func(error) {})
+		if ctx.Err() == nil && (err != nil || len(list.Items) != m.objects) {
+			t.Errorf("seed %d: got the error %v or a wrong number of objects, want %d objects", m.seed, err, m.objects)
 		}
 	})
 }
 
-var pods = schema.GroupResource{Resource: "pods"}
-
-// If client-go's pages of 500 objects work, a list costs at most five failed requests, their backoff and one repeated page
-// more than with those pages.
-func TestListEndsIfOnlySmallPagesWork(t *testing.T) {
-	const timePerObject = 4 * time.Millisecond
-	for seed := range uint64(50) {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			random := rand.New(rand.NewPCG(seed, 0))
-			largestPage, failsAfter := 500+random.IntN(7000), time.Duration(1+random.IntN(15_000))*time.Millisecond
-			code := []int{413, 500, 502, 503, 504}[random.IntN(5)]
-			server := &pagingServer{objects: 1 + random.IntN(30_000), admit: func(objects int) (time.Duration, int) {
-				if objects > largestPage {
-					return failsAfter, code
-				}
-				return time.Duration(objects) * timePerObject, http.StatusOK
-			}}
-
-			server.wantListWithin(t, pods, time.Duration(server.objects+largestPage)*timePerObject+5*failsAfter+time.Minute)
-		})
+// runPeer returns the time of client-go's pager, or of a single request if that is shorter. Events get
+// only the pager, because one request would make the API server read all of them into its memory.
+func (m serverModel) runPeer(t *testing.T) time.Duration {
+	paged, _ := m.run(t, clientGoList(500))
+	if m.resource == "events" {
+		return paged
 	}
+	whole, _ := m.run(t, clientGoList(0))
+	return min(paged, whole)
 }
 
-func TestPagesGrowBackAfterAnOutage(t *testing.T) {
-	for code, failures := range map[int]int{http.StatusGatewayTimeout: 1, http.StatusServiceUnavailable: 3} {
-		server := &pagingServer{objects: 100_000}
-		server.admit = func(int) (time.Duration, int) {
-			if len(server.limits) <= failures {
-				return time.Second, code
+var continueToken = regexp.MustCompile(`"continue":"(\d*)"`)
+
+// clientGoList lists as a Reflector does, with the pager, the retries of the REST client, and the
+// Reflector's backoff. A pageSize of 0 requests all objects at once.
+func clientGoList(pageSize int64) listFunc {
+	return func(ctx context.Context, c Client) {
+		p := pager.New(func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			result := c.Connection.rest.Get().Resource(c.Resource).VersionedParams(&o, metav1.ParameterCodec).Do(ctx)
+			body, err := result.Raw()
+			if err != nil {
+				return nil, result.Error()
 			}
-			return time.Second, http.StatusOK
+			return &metav1.List{ListMeta: metav1.ListMeta{Continue: string(continueToken.FindSubmatch(body)[1])}}, nil
+		})
+		p.PageSize = pageSize
+		backoff := wait.Backoff{Duration: 800 * time.Millisecond, Cap: 30 * time.Second, Factor: 2, Jitter: 1, Steps: 38}
+		nextDelay := backoff.DelayWithReset(clock.RealClock{}, 2*time.Minute)
+		for {
+			if _, _, err := p.List(ctx, metav1.ListOptions{}); err == nil || !await.Delay(ctx, nextDelay()) {
+				return
+			}
 		}
-
-		server.wantListWithin(t, pods, 30*time.Second)
 	}
 }
 
-// A timeout of the second page makes the pages small, and each request then waits in the API server's queue.
-func TestPagesGrowAgainIfTheListOutlastsACompaction(t *testing.T) {
-	server := &pagingServer{objects: 100_000}
-	server.admit = func(int) (time.Duration, int) {
-		if len(server.limits) == 2 {
-			return time.Second, http.StatusGatewayTimeout
-		}
-		return 12 * time.Second, http.StatusOK
+// Each list ends if client-go's list ends within 10 minutes. At most 2 % of those lists take more than three times as
+// long as client-go's list or the outage, whichever ends later, plus two minutes.
+func TestListEndsOnRandomServers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates 500 servers")
 	}
-
-	server.wantListWithin(t, pods, 8*time.Minute)
+	var compared, endless, slow int
+	for s := *seed; compared < 500; s++ {
+		m := randomServer(s)
+		peer := m.runPeer(t)
+		if peer > 10*time.Minute {
+			continue
+		}
+		compared++
+		ours, limits := m.runOurs(t)
+		if ours >= never {
+			endless++
+			t.Errorf("seed %d: the list has not ended after %v, and client-go's takes %v: %+v", s, never, peer, m)
+		} else if ours > 3*max(peer, m.outageEnd)+2*time.Minute {
+			slow++
+			t.Logf("seed %d: the list takes %v with the limits %v, and client-go's %v: %+v", s, ours, slices.Compact(limits), peer, m)
+		}
+	}
+	t.Logf("of %d lists, %d never end, and %d are slow", compared, endless, slow)
+	if slow*100 > 2*compared {
+		t.Errorf("got %d slow lists of %d, want at most 2 %%", slow, compared)
+	}
 }
 
-func TestEventsAreListedInSmallPages(t *testing.T) {
-	for resource, want := range map[string][]int{
-		"events": {500, 500, 500}, "events.events.k8s.io": {500, 500, 500}, "events.example.com": {50_000}, "pods": {50_000},
+func healthyServer(resource string, objects int) serverModel {
+	return serverModel{
+		resource: resource, objects: objects,
+		latency: 100 * time.Millisecond, perObject: 100 * time.Microsecond, tokenLifetime: 5 * time.Minute,
+	}
+}
+
+func TestOneFaultInTenRequestsShrinksNoPage(t *testing.T) {
+	for _, test := range []struct {
+		server serverModel
+		fault  fault
+	}{
+		{healthyServer("pods", 120_000), quickTimeout},
+		{healthyServer("pods", 120_000), slowTimeout},
+		{healthyServer("pods", 120_000), stalled},
+		{healthyServer("events", 100_000), throttled},
 	} {
-		server := &pagingServer{objects: 1200, admit: func(int) (time.Duration, int) { return time.Millisecond, http.StatusOK }}
+		test.server.script = func(request int) fault {
+			if request%10 == 2 {
+				return test.fault
+			}
+			return noFault
+		}
 
-		server.wantListWithin(t, schema.ParseGroupResource(resource), time.Second)
+		took, limits := test.server.runOurs(t)
 
-		if !slices.Equal(server.limits, want) {
-			t.Errorf("%s: got the limits %v, want %v", resource, server.limits, want)
+		if sizes := len(slices.Compact(limits)); took > 3*time.Minute || sizes != 1 {
+			t.Errorf("%s: the list took %v with %d page sizes, want at most 3 minutes with one size", test.fault, took, sizes)
+		}
+	}
+}
+
+func TestPageSizes(t *testing.T) {
+	slowLink := healthyServer("pods", 1000)
+	slowLink.perObject = 100 * time.Millisecond
+	compacted := healthyServer("events", 1200)
+	compacted.tokenLifetime = time.Millisecond
+
+	for name, test := range map[string]struct {
+		server   serverModel
+		expected int
+		want     []int
+	}{
+		"Events":                     {server: healthyServer("events", 1200), want: []int{500, 500, 500}},
+		"Events of the newer API":    {server: healthyServer("events.events.k8s.io", 1200), want: []int{500, 500, 500}},
+		"Events after a compaction":  {server: compacted, want: []int{500, 500, 50_000}},
+		"a custom resource":          {server: healthyServer("events.example.com", 1200), want: []int{50_000}},
+		"many objects":               {server: healthyServer("pods", 120_000), want: []int{50_000, 50_000, 50_000}},
+		"more objects than expected": {server: healthyServer("pods", 100_000), expected: 30_000, want: []int{60_000, 50_000}},
+		"a cut after 599 objects":    {server: slowLink, want: []int{50_000, 449, 449, 449}},
+	} {
+		_, got := test.server.run(t, func(ctx context.Context, c Client) {
+			// The size must not depend on how many objects the caller keeps.
+			if _, err := c.List(ctx, test.expected, func(wire.Raw) runtime.Object { return nil }, func(error) {}); err != nil {
+				t.Errorf("%s: got the error %v, want none", name, err)
+			}
+		})
+
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: got the limits %v, want %v", name, got, test.want)
 		}
 	}
 }
