@@ -10,6 +10,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
@@ -42,12 +43,18 @@ func TestInvalidRequestNeverCountsAsSynced(t *testing.T) {
 }
 
 func TestWaitForCacheSyncConfirmsEachClusterAfterTheElection(t *testing.T) {
+	leader := &fakeLeader{}
+	t.Run("both factories have the Leader", func(t *testing.T) { testConfirmsOtherCluster(t, leader, leader) })
+	t.Run("only the scope's factory has it", func(t *testing.T) { testConfirmsOtherCluster(t, &fakeLeader{}, nil) })
+}
+
+func testConfirmsOtherCluster(t *testing.T, leader *fakeLeader, eastLeader Leader) {
 	synctest.Test(t, func(t *testing.T) {
-		leader, server := &fakeLeader{}, testapi.NewServer()
+		server := testapi.NewServer()
 		server.Put(t, "configmaps", testapi.ConfigMap("prod", "listed"))
 		server.Hang(func(r testapi.Request) bool { return r.IsWatch })
 		scope := NewFactory(testapi.Config(testapi.NewServer()), FactoryOptions{Leader: leader}).NewScope(t.Context())
-		east := NewFactory(testapi.Config(server), FactoryOptions{Cluster: "east", Leader: leader})
+		east := NewFactory(testapi.Config(server), FactoryOptions{Cluster: "east", Leader: eastLeader})
 		configMaps := Namespaced[*corev1.ConfigMap](scope.In(east), configMapResource, Options{})
 		east.Start(t.Context())
 		waiting := testapi.Start(t.Context(), t, scope.WaitForCacheSync)
@@ -87,6 +94,76 @@ func TestWaitForCacheSyncSaysWhyItHasEnded(t *testing.T) {
 				}
 				synctest.Wait()
 			}
+		})
+	}
+}
+
+func TestWaitWithoutALeaderListsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := newFakeServer(widgetList(10, widget("a", "u", 9)))
+		f := NewFactory(server.config(), FactoryOptions{})
+		widgets, _ := requestWidgets(t, f)
+		scope := widgets.Scope()
+		f.Start(logToTest(t.Context(), t))
+
+		testapi.CheckError(t, "the wait", scope.WaitForCacheSync(t.Context()), "")
+
+		if got := server.lists.Load(); got != 1 {
+			t.Errorf("got %d lists, want 1", got)
+		}
+	})
+}
+
+func TestWaitOfOneScopeDoesNotBreakTheListersOfAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := testapi.NewServer()
+		server.Put(t, "configmaps", testapi.ConfigMap("prod", "web"))
+		f := NewFactory(testapi.Config(server), FactoryOptions{})
+		running := Namespaced[*corev1.ConfigMap](f.NewScope(t.Context()), configMapResource, Options{})
+		f.Start(logToTest(t.Context(), t))
+		testapi.Advance(time.Second)
+		server.Hang(func(r testapi.Request) bool { return r.Resource == "configmaps" && !r.IsWatch })
+		scope := f.NewScope(t.Context())
+		Namespaced[*corev1.Secret](scope, corev1.SchemeGroupVersion.WithResource("secrets"), Options{})
+
+		testapi.CheckError(t, "the wait", scope.WaitForCacheSync(t.Context()), "")
+
+		_, err := running.Get(cache.NewObjectName("prod", "web"))
+		testapi.CheckError(t, "Get", err, "")
+	})
+}
+
+// The program runs client-go's elector without a Fence. It waits for its caches at the start, and calls Runner.Run, which
+// activates the scope, after the election.
+func TestWaitWithoutALeaderLeavesTheConfirmationToTheRunner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := testapi.NewServer()
+		server.Put(t, "configmaps", testapi.ConfigMap("prod", "listed"))
+		server.Hang(func(r testapi.Request) bool { return r.IsWatch })
+		f := NewFactory(testapi.Config(server), FactoryOptions{})
+		scope := f.NewScope(t.Context())
+		configMaps := Namespaced[*corev1.ConfigMap](scope, configMapResource, Options{})
+		f.Start(logToTest(t.Context(), t))
+		testapi.CheckError(t, "the first wait", scope.WaitForCacheSync(t.Context()), "")
+		server.Put(t, "configmaps", testapi.ConfigMap("prod", "by-the-previous-leader"))
+
+		scope.Activate()
+		testapi.CheckError(t, "the second wait", scope.WaitForCacheSync(t.Context()), "")
+
+		_, err := configMaps.Get(cache.NewObjectName("prod", "by-the-previous-leader"))
+		testapi.CheckError(t, "Get", err, "")
+	})
+}
+
+func TestWaitForCacheSyncNamesAMissingStart(t *testing.T) {
+	for name, leader := range map[string]Leader{"without an election": nil, "in a standby": &fakeLeader{}} {
+		runInBubble(t, name, func(t *testing.T) {
+			scope := NewFactory(testapi.Config(testapi.NewServer()), FactoryOptions{Leader: leader}).NewScope(t.Context())
+			Namespaced[*corev1.ConfigMap](scope, configMapResource, Options{})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+
+			testapi.CheckError(t, "the wait", scope.WaitForCacheSync(ctx), "call Factory.Start")
 		})
 	}
 }
