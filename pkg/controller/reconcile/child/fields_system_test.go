@@ -137,7 +137,7 @@ func TestRetainedFieldMustBeCached(t *testing.T) {
 }
 
 func TestRetainRefusesAMalformedPath(t *testing.T) {
-	for _, path := range []string{"", ".type", "data[key]", "spec.ports[0].port", "metadata.annotations.example.com/team"} {
+	for _, path := range []string{"", ".type", "data[key]", "data.tls.key", "spec.ports[0].port", "metadata.annotations.example.com/team"} {
 		scope, owner := setUpOwner[object](t, "Widget")
 
 		child.NewSet(owner, secrets, fake.NewClientset().CoreV1().Secrets, child.Options{Retain: []string{path}})

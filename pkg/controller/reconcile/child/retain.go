@@ -1,0 +1,144 @@
+package child
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+
+	"github.com/steadwatch/steadwatch/pkg/informer"
+)
+
+// addRetainedFields copies the fields that are listed in Options.Retain from current to patch, so
+// that applying patch does not remove them. It skips a path that patch sets. It copies only what
+// this Set owns, so that other writers can still change and remove their own fields.
+func (s *Set[T]) addRetainedFields(patch *unstructured.Unstructured, current T) {
+	// Decide before patch changes, because one path can contain another.
+	omitted := slices.DeleteFunc(slices.Clone(s.options.Retain), func(field string) bool {
+		_, isConfigured, _ := unstructured.NestedFieldNoCopy(patch.Object, splitPath(field)...)
+		return isConfigured
+	})
+	for _, field := range omitted {
+		path := splitPath(field)
+		owned := s.ourFields(current)
+		value, found := valueAt(current, path)
+		if !found || !hasPartOf(owned, pathOf(path...)) {
+			continue
+		}
+		for _, element := range pathOf(path...) {
+			owned = owned.WithPrefix(element)
+		}
+		// This fails only if a parent of the field in patch is not a map. The API server reports
+		// that mistake.
+		_ = unstructured.SetNestedField(patch.Object, ownedPart(value, owned), path...)
+	}
+}
+
+// ownedPart returns value without the map entries and list items that are not in owned. The paths
+// in owned are relative to value. If there are no such paths, the value is owned as a whole.
+func ownedPart(value any, owned *fieldpath.Set) any {
+	if owned.Empty() {
+		return value
+	}
+	switch value := value.(type) {
+	case map[string]any:
+		fields := map[string]any{}
+		for name, field := range value {
+			if hasPartOf(owned, pathOf(name)) {
+				fields[name] = ownedPart(field, owned.WithPrefix(fieldpath.PathElement{FieldName: &name}))
+			}
+		}
+		return fields
+	case []any:
+		items := []any{}
+		index := newListIndex(owned, value)
+		for _, item := range value {
+			if element := index.elementFor(item); element != nil {
+				items = append(items, ownedPart(item, owned.WithPrefix(*element)))
+			}
+		}
+		return items
+	default:
+		return value
+	}
+}
+
+var (
+	validPath   = regexp.MustCompile(`^\w+(\.[\w-]+|\['[^']+'\])*$`)
+	pathElement = regexp.MustCompile(`'[^']+'|[\w-]+`)
+)
+
+// splitPath returns the field names and map keys in a path of Options.Retain.
+func splitPath(path string) (names []string) {
+	for _, element := range pathElement.FindAllString(path, -1) {
+		names = append(names, strings.Trim(element, "'"))
+	}
+	return names
+}
+
+// checkRetain returns an error if a path is malformed, if the Go type of the children does not have
+// it, or if the informers leave out its field. Apply would then reset that field.
+func checkRetain(childType reflect.Type, informers []*informer.Informer, retain []string) (err error) {
+	const examples = "spec.replicas or data['tls.key']"
+	for _, path := range retain {
+		if !validPath.MatchString(path) {
+			return fmt.Errorf("%q is no path: want one such as %s", path, examples)
+		}
+		if err := checkPath(childType, splitPath(path)); err != nil {
+			return fmt.Errorf("%q is no path in %v, because %w: want one such as %s", path, childType, err, examples)
+		}
+	}
+	for _, i := range informers {
+		err = cmp.Or(err, i.CheckFields(retain...))
+	}
+	return err
+}
+
+// checkPath returns an error if the JSON form of the type t cannot have the given nested fields.
+func checkPath(t reflect.Type, names []string) error {
+	if len(names) == 0 || hasUnknownFields(t) {
+		return nil
+	}
+	switch t.Kind() {
+	case reflect.Pointer:
+		return checkPath(t.Elem(), names)
+	case reflect.Map:
+		return checkPath(t.Elem(), names[1:])
+	case reflect.Slice:
+		if t.Elem().Kind() != reflect.Uint8 { // bytes are encoded as a string
+			return errors.New("it leads through a list")
+		}
+	case reflect.Struct:
+		for field := range t.Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			isInlined := name == "" && field.Anonymous
+			if isInlined && checkPath(field.Type, names[:1]) == nil {
+				return checkPath(field.Type, names)
+			}
+			if cmp.Or(name, field.Name) == names[0] {
+				return checkPath(field.Type, names[1:])
+			}
+		}
+	}
+	return fmt.Errorf("there is no field %q", names[0])
+}
+
+// hasUnknownFields reports whether the JSON form of t can have fields that the Go type does not
+// declare. That is true for Unstructured and RawExtension, but not for a Quantity.
+func hasUnknownFields(t reflect.Type) bool {
+	switch value := reflect.New(t).Interface().(type) {
+	case interface{ OpenAPISchemaType() []string }:
+		return !slices.Contains(value.OpenAPISchemaType(), "string")
+	case json.Marshaler:
+		return true
+	default:
+		return t.Kind() == reflect.Interface
+	}
+}
