@@ -172,7 +172,7 @@ var loopCases = map[string]loopCase{
 		bug: func(ctx context.Context, c *plainController) error {
 			return c.patchWebApp(ctx, statusPatch, timestamp(), "status")
 		},
-		want: "changes .status.selector of WebApp NS/web",
+		want: "changes .status.selector of WebApp NS/web, which triggers the next (add IgnoreStatusUpdates to the event handler, or if",
 	},
 	"the time in a spec, which another controller observes": {
 		bug: func(ctx context.Context, c *plainController) error {
