@@ -54,8 +54,9 @@ func NewFixture(t testing.TB, setup manager.SetupFunc) *Fixture {
 
 // AddToCache stores a copy of the object in each informer of the resource, and replaces an earlier
 // version of the object. It applies the informer's Fields and transforms, so the controller reads
-// the same fields as in production. It applies no selectors, and calls no event handlers. It fails
-// the test if the controller has no informer for the resource.
+// the same fields as in production. Like a watch, it clears the TypeMeta of a typed object. It
+// applies no selectors, and calls no event handlers. It fails the test if the controller has no
+// informer for the resource.
 func (f *Fixture) AddToCache(resource schema.GroupVersionResource, object informer.Object) {
 	f.t.Helper()
 	found := false
