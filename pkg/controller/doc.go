@@ -15,10 +15,11 @@
 // # How long a key can wait
 //
 // Priorities divide the workers' time by their shares, and within a priority namespaces divide it
-// equally. A reconcile counts against its namespace in full, and against its priority for at most
-// 10 seconds. No key starves. Retries and requeues have the lowest priority, and one namespace
-// never gets the last worker. Options.Order replaces all of these rules. docs/reference/queue.md
-// says what this order costs, and how to simulate your load.
+// equally, except that a namespace with more queued keys than the average weighs that much more.
+// A whole reconcile counts against its namespace, and at most 10 seconds of it against its
+// priority. No key starves. Retries and requeues have the lowest priority. With three or more
+// workers, one namespace never gets the last worker. Options.Order replaces all of these rules.
+// docs/reference/queue.md says what this order costs, and how to simulate your load.
 //
 // # Limits
 //

@@ -28,6 +28,7 @@ func TestWorkerTimeIsDividedByShares(t *testing.T) {
 		name     string
 		shares   map[Priority]int
 		backlogs []backlog
+		moreKeys map[string]int     // in addition to the 10 keys of each namespace
 		want     map[string]float64 // the fraction of all worker time, by namespace
 	}{
 		{
@@ -73,6 +74,16 @@ func TestWorkerTimeIsDividedByShares(t *testing.T) {
 			},
 			want: map[string]float64{"fast": 0.4, "slow": 0.4, "low": 0.2},
 		},
+		{
+			name: "a namespace with three times the average of queued keys weighs three times as much",
+			backlogs: []backlog{
+				{"large", PriorityNormal, time.Second},
+				{"a", PriorityNormal, time.Second},
+				{"b", PriorityNormal, time.Second},
+			},
+			moreKeys: map[string]int{"large": 3000},
+			want:     map[string]float64{"large": 0.6, "a": 0.2, "b": 0.2},
+		},
 	}
 	for _, test := range tests {
 		for _, workers := range []int{1, 4} {
@@ -82,7 +93,7 @@ func TestWorkerTimeIsDividedByShares(t *testing.T) {
 					q, backlogs := NewQueue("", Options{Shares: test.shares}), map[string]backlog{}
 					for _, b := range test.backlogs {
 						backlogs[b.namespace] = b
-						for n := range 10 {
+						for n := range 10 + test.moreKeys[b.namespace] {
 							q.AddWithPriority(key(b.namespace, strconv.Itoa(n)), b.priority)
 						}
 					}

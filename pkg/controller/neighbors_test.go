@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// The tests in this file compare every kind of wait with client-go, on a fake clock. The healthy keys are in the namespace
-// "shop". Their neighbors are slow, and keep coming back because they fail or requeue.
+// The tests in this file compare every kind of wait with client-go, on a fake clock. The neighbors of the healthy
+// keys are slow, and keep coming back because they fail or requeue.
 
 // waitKind describes one way in which healthy keys come to wait for a worker.
 type waitKind struct {
@@ -55,6 +55,33 @@ func randomNeighbors(seed uint64, firstNamespace string) []object {
 	return w.objects
 }
 
+// healthyLoad describes keys that succeed and poll. They are spread evenly over the namespaces. The first namespace also
+// gets the samples of each waitKind.
+type healthyLoad struct {
+	namespaces    []string
+	keys          int
+	takes, period time.Duration
+}
+
+// randomHealthyLoad returns 1 to 3,000 keys that need up to two workers. They are in one namespace, in many, or cluster-scoped.
+func randomHealthyLoad(seed uint64) healthyLoad {
+	random := rand.New(rand.NewPCG(seed, 2))
+	keys := pick(random, int(logUniform(random, 1, 3001)), 1+random.IntN(3000))
+	shortestPeriod := max(10, float64(keys)/10) // limits the number of reconciles
+	period := logUniform(random, shortestPeriod, 900)
+	workers := pick(random, logUniform(random, 0.01, 2), 2*random.Float64())
+	many := make([]string, int(logUniform(random, 2, 301)))
+	for n := range many {
+		many[n] = fmt.Sprint("shop-", n)
+	}
+	return healthyLoad{
+		namespaces: pick(random, []string{"shop"}, many, []string{""}),
+		keys:       keys,
+		takes:      seconds(min(workers*period/float64(keys), 5)),
+		period:     seconds(period),
+	}
+}
+
 // neighborsRun holds the state of one simulation.
 type neighborsRun struct {
 	add        addFunc
@@ -62,11 +89,13 @@ type neighborsRun struct {
 
 	mu        sync.Mutex
 	meanWaits map[string]time.Duration // by waitKind.name
+	polls     int                      // the measured polls of the healthyLoad
+	pollWaits time.Duration            // the sum of their waits
 }
 
-// meanWaitsBeside returns the mean wait for each waitKind. The samples start at random times between 30 and 90 minutes after
-// the neighbors.
-func meanWaitsBeside(t *testing.T, neighbors []object, seed uint64, start contender, workers int) map[string]time.Duration {
+// meanWaitsBeside returns the mean wait for each waitKind, and for the polls of the healthy load. It measures between
+// 30 and 90 minutes after the start.
+func (h healthyLoad) meanWaitsBeside(t *testing.T, neighbors []object, seed uint64, start contender, workers int) map[string]time.Duration {
 	random, r := rand.New(rand.NewPCG(seed, 1)), &neighborsRun{meanWaits: map[string]time.Duration{}}
 	synctest.Test(t, func(t *testing.T) {
 		r.add = start(t, workers, func(_ context.Context, k cache.ObjectName) (Result, error) {
@@ -81,6 +110,7 @@ func meanWaitsBeside(t *testing.T, neighbors []object, seed uint64, start conten
 			r.add(o.key, PriorityLow)
 		}
 		var samples sync.WaitGroup
+		samples.Go(func() { r.poll(t, h) })
 		for _, kind := range waitKinds {
 			for sample := range kind.samples {
 				at := 30*time.Minute + time.Duration(random.Int64N(int64(time.Hour)))
@@ -88,7 +118,7 @@ func meanWaitsBeside(t *testing.T, neighbors []object, seed uint64, start conten
 					time.Sleep(at)
 					measured := make(chan struct{}, kind.keys)
 					for n := range kind.keys {
-						r.addHealthyKey(key("shop", fmt.Sprint(kind.name, sample, "-", n)), kind, measured)
+						r.addHealthyKey(key(h.namespaces[0], fmt.Sprint(kind.name, sample, "-", n)), kind, measured)
 					}
 					await(t, measured, kind.keys)
 				})
@@ -96,7 +126,35 @@ func meanWaitsBeside(t *testing.T, neighbors []object, seed uint64, start conten
 		}
 		samples.Wait()
 	})
+	r.meanWaits["healthy load"] = r.pollWaits / time.Duration(max(r.polls, 1))
 	return r.meanWaits
+}
+
+// poll runs the healthy load, and returns when each of its keys has been reconciled after the 90th minute.
+func (r *neighborsRun) poll(t *testing.T, h healthyLoad) {
+	start := time.Now()
+	ended := make(chan struct{}, h.keys)
+	for n := range h.keys {
+		k := key(h.namespaces[n%len(h.namespaces)], fmt.Sprint("load-", n))
+		due := start
+		r.reconciles.Store(k, func() (Result, error) {
+			if time.Since(start) > 30*time.Minute {
+				r.mu.Lock()
+				r.polls++
+				r.pollWaits += time.Since(due)
+				r.mu.Unlock()
+			}
+			time.Sleep(h.takes)
+			if time.Since(start) > 90*time.Minute {
+				ended <- struct{}{}
+				return Result{}, nil
+			}
+			due = time.Now().Add(h.period)
+			return Result{RequeueAfter: h.period}, nil
+		})
+		r.add(k, PriorityLow)
+	}
+	await(t, ended, h.keys)
 }
 
 // addHealthyKey adds a key whose reconciles take 5 ms. It sends on measured after it has recorded the key's wait.
@@ -120,12 +178,12 @@ func (r *neighborsRun) addHealthyKey(k cache.ObjectName, kind waitKind, measured
 
 // excessiveWaits describes each mean wait that exceeds three times client-go's plus 30 s. client-go's queue has our capped
 // backoff, and as many workers as we give to one namespace.
-func excessiveWaits(t *testing.T, neighbors []object, seed uint64) (descriptions []string) {
-	ours := meanWaitsBeside(t, neighbors, seed, withOptions(Options{}), DefaultWorkers)
-	peer := meanWaitsBeside(t, neighbors, seed, withFIFO, DefaultWorkers-1)
-	for _, kind := range waitKinds {
-		if got, peer := ours[kind.name], peer[kind.name]; got > 3*peer+30*time.Second {
-			descriptions = append(descriptions, fmt.Sprintf("%s: %.0f s, client-go %.0f s", kind.name, got.Seconds(), peer.Seconds()))
+func (h healthyLoad) excessiveWaits(t *testing.T, neighbors []object, seed uint64) (descriptions []string) {
+	ours := h.meanWaitsBeside(t, neighbors, seed, withOptions(Options{}), DefaultWorkers)
+	peer := h.meanWaitsBeside(t, neighbors, seed, withFIFO, DefaultWorkers-1)
+	for kind, got := range ours {
+		if got > 3*peer[kind]+30*time.Second {
+			descriptions = append(descriptions, fmt.Sprintf("%s: %.0f s, client-go %.0f s", kind, got.Seconds(), peer[kind].Seconds()))
 		}
 	}
 	return descriptions
@@ -139,19 +197,38 @@ func TestWaitsBesideSlowNeighbors(t *testing.T) {
 	testWaitsBesideSlowNeighbors(t, 20)
 }
 
-// A namespace pays for its own slow keys in full, so the bound does not hold for it. The test only reports those waits.
+// A namespace pays for its own slow keys, so the bound does not hold for it. The test only reports those waits.
 func testWaitsBesideSlowNeighbors(t *testing.T, count uint64) {
 	var excessiveWithSlowKeys int
 	for s := *seed; s < *seed+count; s++ {
-		if got := excessiveWaits(t, randomNeighbors(s, "other"), s); len(got) > 0 {
+		h := randomHealthyLoad(s)
+		if got := h.excessiveWaits(t, randomNeighbors(s, "other"), s); len(got) > 0 {
 			t.Errorf("seed %d, a healthy namespace: got the mean waits %q, want at most three times client-go's plus 30 s", s, got)
 		}
-		if got := excessiveWaits(t, randomNeighbors(s, "shop"), s); len(got) > 0 {
+		if got := h.excessiveWaits(t, randomNeighbors(s, h.namespaces[0]), s); len(got) > 0 {
 			t.Logf("seed %d, a namespace with slow keys: %q", s, got)
 			excessiveWithSlowKeys++
 		}
 	}
 	t.Logf("a namespace with slow keys of its own exceeds the bound with %d of %d seeds", excessiveWithSlowKeys, count)
+}
+
+func TestPollsOfALargeNamespaceBesideManySmallOnes(t *testing.T) {
+	t.Parallel()
+	h := healthyLoad{namespaces: []string{"shop"}, keys: 1000, takes: 500 * time.Millisecond, period: 5 * time.Minute}
+	for name, neighbor := range map[string]object{
+		"failing": {takes: 5 * time.Second, err: errDown},
+		"polling": {takes: 5 * time.Second, period: 30 * time.Second},
+	} {
+		var neighbors workload
+		for n := range 100 {
+			neighbors.add(strconv.Itoa(n), neighbor)
+		}
+
+		if got := h.excessiveWaits(t, neighbors.objects, *seed); len(got) > 0 {
+			t.Errorf("beside 100 %s namespaces: got the mean waits %q, want at most three times client-go's plus 30 s", name, got)
+		}
+	}
 }
 
 func TestNoKeyWaitsBesideAnIdleWorker(t *testing.T) {
@@ -161,7 +238,8 @@ func TestNoKeyWaitsBesideAnIdleWorker(t *testing.T) {
 			hung = append(hung, object{key: key(namespace, strconv.Itoa(n)), takes: DefaultReconcileTimeout, err: errDown})
 		}
 
-		for kind, got := range meanWaitsBeside(t, hung, *seed, withOptions(Options{}), DefaultWorkers) {
+		idle := healthyLoad{namespaces: []string{"shop"}}
+		for kind, got := range idle.meanWaitsBeside(t, hung, *seed, withOptions(Options{}), DefaultWorkers) {
 			if got > 2*time.Second {
 				t.Errorf("%s beside hung keys in %q: got a mean wait of %v, want at most 2s", kind, namespaces, got)
 			}

@@ -50,7 +50,7 @@ func (l load) bound(f flow) time.Duration {
 	share := float64(o.Shares[f.priority]) / float64(allShares)
 
 	turn := T / (share * F)
-	turns := W + N*(min(L, 1+W*D)+W*D/10)
+	turns := W + N*(min(L, 1+W*D)+2*W*D/10)
 	const longestDuration = 9e9 // seconds
 	return seconds(min(2*T+turns*turn, longestDuration))
 }
