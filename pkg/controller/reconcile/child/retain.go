@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
@@ -32,27 +33,30 @@ func (s *Set[T]) addRetainedFields(patch *unstructured.Unstructured, current T) 
 		if !found || !hasPartOf(owned, pathOf(path...)) {
 			continue
 		}
+		managed := s.allFields(current.GetManagedFields())
 		for _, element := range pathOf(path...) {
 			owned = owned.WithPrefix(element)
+			managed = managed.WithPrefix(element)
 		}
 		// This fails only if a parent of the field in patch is not a map. The API server reports
 		// that mistake.
-		_ = unstructured.SetNestedField(patch.Object, ownedPart(value, owned), path...)
+		_ = unstructured.SetNestedField(patch.Object, ownedPart(value, owned, managed), path...)
 	}
 }
 
-// ownedPart returns value without the map entries and list items that are not in owned. The paths
-// in owned are relative to value. If there are no such paths, the value is owned as a whole.
-func ownedPart(value any, owned *fieldpath.Set) any {
-	if owned.Empty() {
-		return value
+// ownedPart returns value without the map entries and list items that are not in owned. managed
+// holds the fields of all writers. The paths in both sets are relative to value.
+func ownedPart(value any, owned, managed *fieldpath.Set) any {
+	if managed.Empty() {
+		return value // a scalar, or an atomic map or list
 	}
 	switch value := value.(type) {
 	case map[string]any:
 		fields := map[string]any{}
 		for name, field := range value {
 			if hasPartOf(owned, pathOf(name)) {
-				fields[name] = ownedPart(field, owned.WithPrefix(fieldpath.PathElement{FieldName: &name}))
+				element := fieldpath.PathElement{FieldName: &name}
+				fields[name] = ownedPart(field, owned.WithPrefix(element), managed.WithPrefix(element))
 			}
 		}
 		return fields
@@ -61,7 +65,7 @@ func ownedPart(value any, owned *fieldpath.Set) any {
 		index := newListIndex(owned, value)
 		for _, item := range value {
 			if element := index.elementFor(item); element != nil {
-				items = append(items, ownedPart(item, owned.WithPrefix(*element)))
+				items = append(items, ownedPart(item, owned.WithPrefix(*element), managed.WithPrefix(*element)))
 			}
 		}
 		return items
@@ -90,6 +94,9 @@ func checkRetain(childType reflect.Type, informers []*informer.Informer, retain 
 	for _, path := range retain {
 		if !validPath.MatchString(path) {
 			return fmt.Errorf("%q is no path: want one such as %s", path, examples)
+		}
+		if childType == reflect.TypeFor[*corev1.Secret]() && splitPath(path)[0] == "stringData" {
+			return fmt.Errorf("%q is never stored: name data instead of stringData", path)
 		}
 		if err := checkPath(childType, splitPath(path)); err != nil {
 			return fmt.Errorf("%q is no path in %v, because %w: want one such as %s", path, childType, err, examples)

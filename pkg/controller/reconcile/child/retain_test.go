@@ -17,7 +17,7 @@ func TestRetainedPathMustExistInTheGoType(t *testing.T) {
 		{
 			child:   &corev1.Secret{},
 			valid:   []string{"data", "data.password", "data['tls.key']", "kind", "metadata.labels['a.b']"},
-			invalid: []string{"data.tls.key", "metadata.labels.a.b", "labels", "dta"},
+			invalid: []string{"data.tls.key", "metadata.labels.a.b", "labels", "dta", "stringData.password"},
 		},
 		{
 			child:   &appsv1.Deployment{},
