@@ -30,9 +30,9 @@
 //     ProcessNextItem, and [RecordWrites]. docs/reference/queue.md lists the loops that are not
 //     detected.
 //   - A reconcile that never returns blocks its own key until the process exits.
-//   - A running reconcile is never interrupted for another key. One namespace leaves a worker free
-//     (see Options.WorkersPerNamespace), but slow keys that are cluster-scoped or in two namespaces
-//     can occupy all workers. Even a key with High priority then waits until a worker is free.
+//   - A running reconcile is never interrupted for another key. Options.WorkersPerNamespace limits
+//     one namespace, but slow keys that are cluster-scoped or in two namespaces can occupy all
+//     workers. Even a key with High priority then waits until a worker is free.
 //   - A priority whose reconciles take longer than 10 seconds gets more than its share of the time.
 //   - The queue forgets the time that a namespace has used once the namespace has no more keys.
 //   - Keys with the same namespace and priority are processed first in, first out, even if some of

@@ -250,7 +250,7 @@ func TestDeadlockOfAControllerFailsLiveness(t *testing.T) {
 func TestSilentWatchesCauseARelistAndFailLiveness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := testapi.NewServer()
-		r := startReplica(t, server, "--watch-canary-interval=10s", "--watch-canary-unhealthy-after=2m", "--watch-idle-timeout=5m")
+		r := startReplica(t, server, "--watch-canary-interval=10s", "--watch-canary-fail-after=2m", "--watch-idle-timeout=5m")
 		r.CheckProbe("while watches deliver", "/healthz", "")
 
 		server.Reject(func(r testapi.Request) bool { return r.IsWatch })

@@ -87,8 +87,8 @@ func TestValidateNamesTheInvalidFlag(t *testing.T) {
 		{"client CA without TLS", "--metrics-client-ca-file=ca.crt", "--metrics-client-ca-file needs TLS: also set --metrics-cert-path"},
 		{"no shutdown timeout", "--shutdown-timeout=0", "--shutdown-timeout: want more than 0"},
 		{"no canary", "--watch-canary-interval=0", ""},
-		{"unhealthy after two canary writes", "--watch-canary-unhealthy-after=2m", ""},
-		{"unhealthy before two canary writes", "--watch-canary-unhealthy-after=119s", "want at least twice --watch-canary-interval"},
+		{"unhealthy after two canary writes", "--watch-canary-fail-after=2m", ""},
+		{"unhealthy before two canary writes", "--watch-canary-fail-after=119s", "want at least twice --watch-canary-interval"},
 		{"canary interval too long", "--watch-canary-interval=3m", "=5m0s: want at least twice --watch-canary-interval, which is 3m0s"},
 	}
 	for _, test := range tests {

@@ -105,7 +105,7 @@ func TestBadFlags(t *testing.T) {
 		"--shard=blue-canary":     "--shard=blue-canary: want a name that does not end in -canary",
 		"--logging-format=xml":    "--logging-format=xml: want text or json",
 		"run":                     `"run" is not a flag`,
-		"--watch-canary-unhealthy-after=30s": "--watch-canary-unhealthy-after=30s: want at least twice " +
+		"--watch-canary-fail-after=30s": "--watch-canary-fail-after=30s: want at least twice " +
 			"--watch-canary-interval, which is 1m0s",
 	} {
 		t.Run(argument, func(t *testing.T) {

@@ -19,7 +19,7 @@ const (
 	isLeaderSeries = `leader_election_master_status{name="steadwatch"} 1`
 )
 
-var fastCanary = []string{"--watch-canary-interval=1s", "--watch-canary-unhealthy-after=2s", e2e.LongLeaseFlag}
+var fastCanary = []string{"--watch-canary-interval=1s", "--watch-canary-fail-after=2s", e2e.LongLeaseFlag}
 
 // restartLeaderWithFrozenWatches runs a leader and a standby, and freezes only the leader's watches. Like a kubelet, it
 // terminates the leader when /healthz fails, and starts it again at once. It checks that the standby then leads, and
