@@ -16,6 +16,9 @@ import (
 // interval is the shortest time between two log lines for the same error.
 const interval = time.Minute
 
+// gracePeriod is how long an operation can fail with routine errors before they are logged.
+const gracePeriod = 10 * time.Second
+
 // Filter decides which outcomes of one operation to log. The zero value is ready to use. It is safe
 // for concurrent use.
 type Filter struct {
@@ -29,11 +32,18 @@ type Filter struct {
 
 // Failure records a failed attempt, and reports whether to log err. That is the case unless an
 // error with the same cause was logged in the last minute.
-func (f *Filter) Failure(err error) (shouldLog bool) {
+func (f *Filter) Failure(err error) (shouldLog bool) { return f.FailureUnlessRoutine(err, false) }
+
+// FailureUnlessRoutine is like Failure. However, a routine error, which also occurs in a healthy
+// cluster, is logged only once the operation has been failing for 10 seconds.
+func (f *Filter) FailureUnlessRoutine(err error, isRoutine bool) (shouldLog bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failingSince.IsZero() {
 		f.failingSince = time.Now()
+	}
+	if isRoutine && time.Since(f.failingSince) < gracePeriod {
+		return false
 	}
 	maps.DeleteFunc(f.loggedAt, func(_ string, at time.Time) bool { return time.Since(at) >= interval })
 	cause := causeOf(err)
