@@ -3,6 +3,7 @@ package election
 import (
 	"context"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/internal/logfilter"
@@ -29,7 +30,9 @@ func (s filteringSink) Info(level int, message string, keysAndValues ...any) {
 }
 
 func (s filteringSink) Error(err error, message string, keysAndValues ...any) {
-	if err == nil || s.filter.Failure(err) {
+	// If two replicas try to acquire the Lease at once, one of them loses.
+	hasLostRace := apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err)
+	if err == nil || s.filter.FailureUnlessRoutine(err, hasLostRace) {
 		s.LogSink.Error(err, message, keysAndValues...)
 	}
 }
