@@ -25,6 +25,24 @@ import (
 
 func podList(pods ...corev1.Pod) *corev1.PodList { return &corev1.PodList{Items: pods} }
 
+func TestExplainAcceptsACacheThatOvertakesTheResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		app := webApp("web", ready)
+		newer := app.DeepCopy()
+		newer.ResourceVersion = "6"
+		var f *fixture
+		updateCache := func() any {
+			if err := f.informer.GetIndexer().Update(newer); err != nil {
+				t.Error(err)
+			}
+			return app
+		}
+		f = start(t, setup{cached: []any{app}, live: map[string]any{webPath: updateCache}})
+
+		checkDiagnosis(t, f.explainWeb(t), diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing})
+	})
+}
+
 func TestExplainComparesTheCacheWithTheAPIServer(t *testing.T) {
 	readyApp := webApp("web", ready)
 	older, newer := readyApp.DeepCopy(), readyApp.DeepCopy()
@@ -45,9 +63,13 @@ func TestExplainComparesTheCacheWithTheAPIServer(t *testing.T) {
 			want:  diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing},
 		},
 		{
-			name:  "the cache is ahead of the response",
+			name:  "etcd was restored",
 			setup: setup{cached: []any{readyApp}, live: map[string]any{webPath: older}},
-			want:  diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing},
+			want: diagnosis{
+				Verdict: broken, Stage: atCache,
+				Why: "the cache is stale: it has a version that the API server no longer has",
+				Do:  "If etcd was restored, restart the API servers, and then this controller.",
+			},
 		},
 		{
 			name:  "the cache has missed an update",

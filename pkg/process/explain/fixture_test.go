@@ -74,7 +74,7 @@ var (
 // apiServer is an http.RoundTripper with fixed responses. Its watches deliver nothing.
 type apiServer struct {
 	list      []any          // the response to a list of WebApps
-	responses map[string]any // an object, a *StatusError or noResponse for each other path; the default is NotFound, or no pods
+	responses map[string]any // by path: an object, a func() any, a *StatusError or noResponse; the default is NotFound, or no pods
 	lists     atomic.Int32   // how many lists of WebApps it has served
 }
 
@@ -89,6 +89,9 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	body := s.responses[r.URL.Path]
+	if respond, ok := body.(func() any); ok {
+		body = respond()
+	}
 	if r.URL.Path == listPath {
 		s.lists.Add(1)
 		body = map[string]any{"metadata": metav1.ListMeta{ResourceVersion: "5"}, "items": s.list}
