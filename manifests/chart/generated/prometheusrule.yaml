@@ -124,13 +124,20 @@ spec:
         summary: "{{ $labels.controller }}: {{ $value }} objects belong to shard {{ $labels.object_shard }}, which is not running."
         runbook_url: https://github.com/steadwatch/steadwatch/blob/main/docs/runbooks/shard-not-running.md
 
-    # Failures that are caused by a mistake in the object are reported by SteadwatchObjectsNotReady instead.
+    # The expression has one clause for each of these cases. SteadwatchObjectsNotReady reports all other failures.
+    # 1. A retry might fix an error, and not every failing object reports a mistake in the object.
+    # 2. More objects fail than are not Ready, for example because their kind has no Ready condition.
     - alert: SteadwatchObjectsFailing
       expr: |
-        steadwatch_failing_objects > 0
-        unless steadwatch_failing_objects <= sum without (kind, object_namespace, reason) (steadwatch_objects_not_ready{
-          reason=~"AlreadyExists|BadRequest|ChildTerminating|FieldManagerConflict|Forbidden|Invalid|TerminalError|Undecodable"})
-        and on (job, instance, controller) steadwatch_retrying_objects > 0
+        (
+          steadwatch_failing_objects > 0
+          unless steadwatch_failing_objects <= sum without (kind, object_namespace, reason) (steadwatch_objects_not_ready{
+            reason=~"AlreadyExists|BadRequest|ChildTerminating|FieldManagerConflict|Forbidden|Invalid|TerminalError|Undecodable"})
+          and on (job, instance, controller) steadwatch_retrying_objects > 0
+        ) or (
+          steadwatch_failing_objects > 0
+          unless steadwatch_failing_objects <= sum without (kind, object_namespace, reason) (steadwatch_objects_not_ready)
+        )
       for: 30m
       labels:
         severity: warning

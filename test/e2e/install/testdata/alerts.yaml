@@ -232,7 +232,8 @@ tests:
   promql_expr_test:
   - expr: *fired
     eval_time: 50m
-    exp_samples: []
+    exp_samples:
+    - {labels: '{alertname="SteadwatchObjectsFailing", severity="warning", namespace="system"}', value: 1}
 
 - name: a tenant's alert survives a failover
   interval: 1m
