@@ -41,6 +41,26 @@ type sources struct {
 	forced string // the value of versionVariable
 	pinned release
 	conda  condaForge
+	// ignoresServerAssets is true if serverBinaries are not taken from assets.
+	ignoresServerAssets bool
+}
+
+// forBinaries returns the sources from which to take the named binaries together. The assets of
+// envtest have kube-apiserver, but no scheduler, and a newer scheduler would wait forever for APIs
+// that are missing. Several servers therefore come from the assets only if all of them are there.
+func (s sources) forBinaries(names []string) sources {
+	var needed, inAssets int
+	for _, server := range serverBinaries {
+		if !slices.Contains(names, server) {
+			continue
+		}
+		needed++
+		if findInDirs(server, s.assets) != "" {
+			inAssets++
+		}
+	}
+	s.ignoresServerAssets = inAssets > 0 && inAssets < needed
+	return s
 }
 
 func sourcesFromEnvironment() (sources, error) {
@@ -62,6 +82,9 @@ func sourcesFromEnvironment() (sources, error) {
 
 // find returns the path of the named binary if it is already on this machine, or "" otherwise.
 func (s sources) find(name string) string {
+	if s.ignoresServerAssets && slices.Contains(serverBinaries, name) {
+		s.assets = ""
+	}
 	lacksServer := func(server string) bool { return findInDirs(server, s.pinned.cache) == "" }
 	switch {
 	case name == "helm":
@@ -150,6 +173,7 @@ func (s sources) fetch(ctx context.Context, names []string, out *log.Logger) {
 // downloads or compiles the missing binaries. Otherwise a missing binary results in errNoBinaries.
 func findBinaries(ctx context.Context, names []string, build bool, out io.Writer) (map[string]string, error) {
 	s, err := sourcesFromEnvironment()
+	s = s.forBinaries(names)
 	switch missing := s.missing(names...); {
 	case len(missing) == 0 && s.forced == "":
 		// Ignore err. No cache directory is needed if KUBEBUILDER_ASSETS contains all binaries.
@@ -158,8 +182,11 @@ func findBinaries(ctx context.Context, names []string, build bool, out io.Writer
 	case len(missing) == 0:
 	case !build:
 		return nil, fmt.Errorf("%w: run \"go run -mod=readonly %s build %s\"", errNoBinaries,
-			"github.com/steadwatch/steadwatch/cmd/controlplane", strings.Join(missing, " "))
+			"github.com/steadwatch/steadwatch/cmd/controlplane", strings.Join(names, " "))
 	default:
+		if s.ignoresServerAssets {
+			fmt.Fprintln(out, "KUBEBUILDER_ASSETS has only some of the Kubernetes servers, so all of them come from another source")
+		}
 		if err := s.ensure(ctx, names, nil, log.New(out, "", 0)); err != nil {
 			return nil, err
 		}
@@ -197,6 +224,9 @@ func BuildForTests(ctx context.Context, out io.Writer) error {
 func (s sources) ensureForTests(ctx context.Context, out *log.Logger) error {
 	if err := s.ensure(ctx, minimalBinaries, slices.Concat(serverBinaries[1:], []string{"kubectl", "helm"}), out); err != nil {
 		return err
+	}
+	if s = s.forBinaries(serverBinaries); s.ignoresServerAssets {
+		s.fetch(ctx, serverBinaries, out)
 	}
 	if len(s.missing(serverBinaries...)) > 0 {
 		return nil // kwok is useless without the other servers

@@ -111,8 +111,9 @@ func TestOrderOfSources(t *testing.T) {
 		machine
 		want, wantLine string // the sources of etcd, kube-apiserver and kube-scheduler
 	}{
-		"assets":    {machine: machine{assets: fullBinaries, cached: fullBinaries, manager: installs}, want: "assets assets assets"},
-		"the cache": {machine: machine{cached: fullBinaries, canDownload: true, manager: installs}, want: "cached cached cached"},
+		"assets":                {machine: machine{assets: fullBinaries, cached: fullBinaries, manager: installs}, want: "assets assets assets"},
+		"the cache":             {machine: machine{cached: fullBinaries, canDownload: true, manager: installs}, want: "cached cached cached"},
+		"the assets of envtest": {machine: machine{assets: minimalBinaries, manager: installs}, want: "assets conda conda"},
 		"a download": {
 			machine: machine{canDownload: true, manager: installs},
 			want:    "compiled " + downloaded + " " + downloaded,
@@ -134,7 +135,7 @@ func TestOrderOfSources(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := test.sources(t)
+			s := test.sources(t).forBinaries(fullBinaries)
 			var out strings.Builder
 
 			err := s.ensure(t.Context(), fullBinaries, nil, log.New(&out, "", 0))
@@ -149,6 +150,21 @@ func TestOrderOfSources(t *testing.T) {
 				t.Errorf("got the folders %q, want none left behind", left)
 			}
 		})
+	}
+}
+
+func TestAssetsOfEnvtestServeOnlyTheMinimalControlPlane(t *testing.T) {
+	s := machine{assets: minimalBinaries, canDownload: true, manager: installs}.sources(t)
+
+	if err := s.ensureForTests(t.Context(), log.New(t.Output(), "", 0)); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := origins(s.forBinaries(minimalBinaries), minimalBinaries...); got != "assets assets" {
+		t.Errorf("got the sources %q for the minimal control plane, want the assets", got)
+	}
+	if got := s.forBinaries(fullBinaries).missing(fullBinaries...); len(got) > 0 {
+		t.Errorf("got a full control plane without %q, want all binaries", got)
 	}
 }
 

@@ -203,9 +203,12 @@ func TestEndsWithItsParent(t *testing.T) {
 
 func TestDetachedRunsUntilDown(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "detached")
-	objects := startInKilledProcess(t, dir)
+	// Start and Down reach the directory through different symbolic links.
+	parent, links := t.TempDir(), t.TempDir()
+	must(t, os.Symlink(parent, links+"/up"))
+	must(t, os.Symlink(parent, links+"/down"))
+	objects := startInKilledProcess(t, links+"/up/detached")
 	write(t, objects, "a")
-	must(t, controlplane.Down(dir))
+	must(t, controlplane.Down(links+"/down/detached"))
 	waitUntilDown(t, objects)
 }

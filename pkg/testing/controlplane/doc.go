@@ -37,6 +37,10 @@
 //  5. The source code, compiled at the version in binaries/pinned.mod. etcd and kwok are never
 //     downloaded as binaries, so they have to be compiled.
 //
+// With Config.Full, kube-apiserver, kube-controller-manager and kube-scheduler come from one
+// source, which Start names in Config.Out. If KUBEBUILDER_ASSETS lacks one of these three servers,
+// as the assets of envtest do, none of the three is taken from there.
+//
 // Set STEADWATCH_K8S=pinned to use only the pinned version of the Kubernetes binaries (sources 3
 // and 5). Set STEADWATCH_K8S=conda-forge to use only the version from conda-forge. Both settings
 // take precedence over KUBEBUILDER_ASSETS.

@@ -51,6 +51,8 @@ func (p *process) start(ctx context.Context) error {
 	if err := p.run(); err != nil {
 		return fmt.Errorf("start %s: %w", p.name, err)
 	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
 	var last error
 	err := wait.PollUntilContextCancel(ctx, 50*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		last = p.ready(ctx)
@@ -70,8 +72,12 @@ func (p *process) run() error {
 		return err
 	}
 	defer log.Close()
+	realDir, err := filepath.EvalSymlinks(p.dir)
+	if err != nil {
+		return err
+	}
 	cmd := exec.Command(p.path, p.args...)
-	cmd.Args[0] = filepath.Join(p.dir, p.name) // Down finds the process by this name
+	cmd.Args[0] = filepath.Join(realDir, p.name) // Down finds the process by this name
 	cmd.Dir = p.dir
 	cmd.Env = p.environment()
 	cmd.Stdout = log
