@@ -1,0 +1,31 @@
+package install
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/steadwatch/steadwatch/test/e2e"
+)
+
+// The Makefile builds two empty programs here, so that the test compiles nothing else.
+func TestMakeWorksBelowAGoWorkInARepositoryOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	const script = `mkdir -p clone/cmd/empty clone/hack/tools/release
+		echo 'go 1.26.0' >go.work
+		cd clone
+		cp "$0/Makefile" .
+		cp "$0/hack/progress.sh" hack
+		echo 'module example.com/clone' >go.mod
+		echo 'package main; func main() {}' | tee cmd/empty/main.go >hack/tools/release/main.go
+		git init -q
+		unset GOWORK MAKEFLAGS
+		export GOFLAGS=-buildvcs=auto GIT_TEST_ASSUME_DIFFERENT_OWNER=1 GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1
+		make build image 2>&1`
+	command := exec.Command("sh", "-ec", script, e2e.Root(t))
+	command.Dir = t.TempDir()
+
+	if got := string(e2e.Output(t, command)); !strings.Contains(got, "building the image") {
+		t.Errorf("got the output %q, want the progress of the image", got)
+	}
+}
