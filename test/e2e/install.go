@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"crypto/rand"
 	"fmt"
 	"strings"
@@ -115,4 +116,22 @@ func (f *Fixture) InstalledCredentials(name string) *rest.Config {
 	config, err := f.ControlPlane.ServiceAccountConfig(f.Context(), "steadwatch-system", f.InstalledPod(name).ServiceAccountName)
 	f.Must(err)
 	return config
+}
+
+// Relocation is the part of a kustomization that moves, renames and labels an installation, as GitOps repositories do.
+const Relocation = `
+namespace: elsewhere
+namePrefix: acme-
+labels: [{pairs: {team: platform}, includeSelectors: true}]`
+
+// ExpectServerSideApplyChangesNothing applies manifests with kubectl, and then on the server side as another field manager.
+// The second apply conflicts if the API server has filled in a default inside an atomic field.
+func (f *Fixture) ExpectServerSideApplyChangesNothing(manifests []byte) {
+	f.Helper()
+	const serverSide = " --server-side --field-manager=gitops"
+	for _, args := range []string{"apply", "diff" + serverSide, "apply" + serverSide} {
+		kubectl := f.AsAdmin("sh", "-c", "kubectl "+args+" -f -")
+		kubectl.Stdin = bytes.NewReader(manifests)
+		Output(f, kubectl)
+	}
 }

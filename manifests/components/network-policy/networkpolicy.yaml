@@ -17,3 +17,4 @@ spec:
           metrics: enabled
     ports:
     - port: metrics
+      protocol: TCP # the default; without it, a server-side apply conflicts

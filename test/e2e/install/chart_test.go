@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -51,25 +50,21 @@ func comparableObjects(t *testing.T, manifests []byte) map[string]any {
 	return objects
 }
 
-// The chart's templates and the kustomizations are written separately. This test keeps them from drifting apart.
-func TestChartMatchesKustomize(t *testing.T) {
-	t.Parallel()
-	helm := controlplane.Binary(t, "helm")
-	e2e.Output(t, exec.Command(helm, "lint", "--strict", chart))
-	components, err := fs.Glob(os.DirFS("../../.."), "manifests/components/*") // so that a new one needs a value in the chart
-	if err != nil {
-		t.Fatal(err)
-	}
-	const everyOption = `
+// everyOption holds the chart's values that correspond to everyKustomization.
+const everyOption = `
 shards: [blue]
 metrics: {tls: {secretName: steadwatch-metrics-tls, clientSecretName: steadwatch-metrics-client}}
 monitoring: {enabled: true}
 networkPolicy: {enabled: true}
 flowSchema: {enabled: true}
 rbac: {tlsSecrets: true, routeEditors: true}`
-	everyComponent := `
-resources: [manifests, manifests/shard, manifests/monitoring]
-components: [` + strings.Join(components, ", ") + `]`
+
+// The chart's templates and the kustomizations are written separately. This test keeps them from drifting apart.
+func TestChartMatchesKustomize(t *testing.T) {
+	t.Parallel()
+	helm := controlplane.Binary(t, "helm")
+	e2e.Output(t, exec.Command(helm, "lint", "--strict", chart))
+	everyComponent := everyKustomization(t) // so that a new component needs a value in the chart
 	for name, x := range map[string]struct{ values, kustomization string }{
 		"defaults":                 {"{}", "resources: [manifests]"},
 		"namespaces":               {"namespaces: [team-a, team-b]", "resources: [manifests/namespaced]"},

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
@@ -58,6 +59,8 @@ func TestProjectFromReleasedVersion(t *testing.T) {
 	// The project must need only the files that the go command has downloaded.
 	e2e.Output(t, e2e.Shell(t, dir, "mv ../cache/"+module+"@v0.1.0 ../downloaded && go mod edit -replace="+module+"=../downloaded"))
 	makeTest(t, dir, "TestMouseSampleBecomesReady")
+	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+	f.ExpectServerSideApplyChangesNothing(e2e.KustomizeBuild(t, dir+"/manifests/base"))
 	lint(t, dir)
 	e2e.Output(t, e2e.Shell(t, dir, `make sweep ARGS="-run step1-crash-after-create"`))
 }

@@ -35,6 +35,7 @@ func TestTutorial(t *testing.T) {
 
 	t.Run("a failed step changes no file", func(t *testing.T) { testFailedGeneration(t, dir) })
 	t.Run("install and uninstall", func(t *testing.T) { testInstallation(t, dir) })
+	t.Run("install with GitOps", func(t *testing.T) { testRelocation(t, dir) })
 }
 
 // checkExcerpts requires that each block of Go in the tutorial is quoted from the new project.
@@ -81,6 +82,19 @@ func testFailedGeneration(t *testing.T, dir string) {
 		if diff := cmp.Diff(before, string(e2e.Output(t, e2e.Shell(t, dir, checksums)))); diff != "" {
 			t.Errorf("files (-before +after):\n%s", diff)
 		}
+	}
+}
+
+// testRelocation installs the project into another namespace, with a name prefix, labels and two field managers.
+func testRelocation(t *testing.T, dir string) {
+	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+	writeFile(t, dir+"/kustomization.yaml", "resources: [manifests/base]"+e2e.Relocation)
+
+	f.ExpectServerSideApplyChangesNothing(e2e.KustomizeBuild(t, dir))
+
+	f.WaitForAuthorizer()
+	for _, request := range []string{"list websites --all-namespaces", "update leases/shop --namespace=elsewhere"} {
+		e2e.Output(t, f.AsAdmin("sh", "-c", "kubectl auth can-i --as=system:serviceaccount:elsewhere:acme-shop "+request))
 	}
 }
 
