@@ -64,7 +64,8 @@ func describeStatus(o object) string {
 	if n < 0 {
 		return "its status has no Ready condition"
 	}
-	ready, state := o.Status.Conditions[n], "not Ready"
+	ready := o.Status.Conditions[n]
+	state := "not Ready"
 	if ready.Status == "True" {
 		state = "Ready"
 	}

@@ -75,7 +75,8 @@ func (k *kubectl) resourceOf(ctx context.Context, o object) (group, resource str
 	group, _, hasGroup := strings.Cut(o.APIVersion, "/")
 	uri := "/apis/" + o.APIVersion
 	if !hasGroup {
-		group, uri = "", "/api/v1"
+		group = ""
+		uri = "/api/v1"
 	}
 	resources, err := k.discover(ctx, uri)
 	for _, r := range resources {

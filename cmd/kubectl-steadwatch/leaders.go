@@ -63,7 +63,8 @@ func (l *leaderClient) forward(ctx context.Context, lease object) (address strin
 	if address, found := l.addresses[lease.String()]; found {
 		return address, nil
 	}
-	pod, port := lease.holderPod(), lease.Metadata.Labels[debugPortLabel]
+	pod := lease.holderPod()
+	port := lease.Metadata.Labels[debugPortLabel]
 	command := l.kubectl.command(ctx, "port-forward", "pod/"+pod, "-n", lease.Metadata.Namespace, ":"+port)
 	command.Stderr = os.Stderr
 	stdout, err := command.StdoutPipe()

@@ -195,7 +195,8 @@ type composer struct {
 
 func (c *composer) setUp(scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
 	spec := c.definition.Spec
-	parentResource, childResource := schema.GroupVersionResource(spec.Parent), schema.GroupVersionResource(spec.Child)
+	parentResource := schema.GroupVersionResource(spec.Parent)
+	childResource := schema.GroupVersionResource(spec.Child)
 	c.parents = shared.Namespaced[*unstructured.Unstructured](scope, parentResource, shared.Options{})
 	c.parents.AddEventHandler(queue.EnqueueSelf())
 	owner := child.NewOwner(c.parents, spec.ParentKind, queue, c.events, "composition")

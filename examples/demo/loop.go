@@ -74,7 +74,8 @@ func (s *stamper) runOnClientGo(ctx context.Context) {
 
 func (d *demo) loop(ctx context.Context) error {
 	d.step("Fault 4: a reconcile writes the time into the ConfigMap that it watches. It runs on Steadwatch's queue and on client-go's.")
-	unlimited, limited := d.control.Config(), d.control.Config()
+	unlimited := d.control.Config()
+	limited := d.control.Config()
 	unlimited.QPS = -1 // no client-side rate limit, as with a manager
 	unlimited.Wrap(controller.RecordWrites)
 	limited.QPS, limited.Burst = 0, 0 // client-go's default

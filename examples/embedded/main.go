@@ -75,7 +75,8 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	registry, mux := prometheus.NewRegistry(), http.NewServeMux()
+	registry := prometheus.NewRegistry()
+	mux := http.NewServeMux()
 	mux.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 5}))
 	// The lock needs a client without the fence, because a standby must be able to write the Lease.
 	lock := &resourcelock.LeaseLock{

@@ -87,7 +87,8 @@ func (l *lab) runPart(ctx context.Context, p part) error {
 		return err
 	}
 	defer proxy.Close()
-	l.proxy, l.controller = proxy, &process{}
+	l.proxy = proxy
+	l.controller = &process{}
 	defer l.controller.stop()
 	return p.play(ctx)
 }

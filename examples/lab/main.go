@@ -45,7 +45,8 @@ func main() {
 func run(ctx context.Context, part int) error {
 	fmt.Println("Starting etcd and kube-apiserver.")
 	config := controlPlaneConfig()
-	config.Build, config.Out = true, os.Stdout
+	config.Build = true
+	config.Out = os.Stdout
 	control, err := controlplane.Start(ctx, config)
 	if err != nil {
 		return err

@@ -37,7 +37,8 @@ func (p *process) start(program string, args ...string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	p.cmd, p.lines = cmd, make(chan string)
+	p.cmd = cmd
+	p.lines = make(chan string)
 	go func() {
 		defer close(p.lines)
 		for scanner := bufio.NewScanner(output); scanner.Scan(); {

@@ -232,7 +232,8 @@ func (c *copier) reconcile(ctx context.Context, key cache.ObjectName) (controlle
 		_, err = client.Create(ctx, desired, metav1.CreateOptions{})
 	case !maps.Equal(current.Data, source.Data) || !maps.EqualFunc(current.BinaryData, source.BinaryData, bytes.Equal):
 		current = current.DeepCopy() // the original belongs to the cache
-		current.Data, current.BinaryData = source.Data, source.BinaryData
+		current.Data = source.Data
+		current.BinaryData = source.BinaryData
 		_, err = client.Update(ctx, current, metav1.UpdateOptions{})
 	}
 	return controller.Result{}, err

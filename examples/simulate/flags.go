@@ -59,7 +59,8 @@ type config struct {
 // parseFlags parses and validates the command line. For -h, it writes the usage to out and returns
 // flag.ErrHelp.
 func parseFlags(args []string, out io.Writer) (*config, error) {
-	c, flags := &config{}, flag.NewFlagSet("simulate", flag.ContinueOnError)
+	c := &config{}
+	flags := flag.NewFlagSet("simulate", flag.ContinueOnError)
 	var keys []string
 	flags.Func("keys", "a group of keys, as `field=value,...`; may be repeated", func(value string) error {
 		keys = append(keys, value)

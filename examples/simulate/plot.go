@@ -50,9 +50,13 @@ func savePlot(c *config, results comparison) error {
 }
 
 func panel(c *config, title string, results comparison, points func(*config, *result) plotter.XYs) *plot.Plot {
-	peer, capped, ours := points(c, results.clientGo), points(c, results.cappedClientGo), points(c, results.steadwatch)
+	peer := points(c, results.clientGo)
+	capped := points(c, results.cappedClientGo)
+	ours := points(c, results.steadwatch)
 	p := plot.New()
-	p.Title.Text, p.X.Label.Text, p.Legend.Top = title, "minutes", true
+	p.Title.Text = title
+	p.X.Label.Text = "minutes"
+	p.Legend.Top = true
 	_, _, _, highest := plotter.XYRange(slices.Concat(peer, capped, ours))
 	top := 1.1 * highest
 
@@ -75,7 +79,8 @@ func panel(c *config, title string, results comparison, points func(*config, *re
 	p.Legend.Add("Steadwatch", ourLine)
 	p.X.Min, p.X.Max = 0, 1.25*c.duration.Minutes() // leaves room for the legend
 	p.Y.Min, p.Y.Max = 0, top
-	p.X.Tick.Marker, p.Y.Tick.Marker = roundTicks(c.duration.Minutes()), roundTicks(top)
+	p.X.Tick.Marker = roundTicks(c.duration.Minutes())
+	p.Y.Tick.Marker = roundTicks(top)
 	return p
 }
 

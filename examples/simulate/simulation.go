@@ -115,7 +115,8 @@ func (s *simulation) reconcile(ctx context.Context, key cache.ObjectName) (contr
 	if edit, found := s.edits[key]; found {
 		return controller.Result{}, s.reconcileEdit(ctx, edit)
 	}
-	o, start := s.objects[key], time.Now()
+	o := s.objects[key]
+	start := time.Now()
 	g := s.config.groups[o.group]
 	s.recordStart(o)
 
@@ -136,7 +137,8 @@ func (s *simulation) reconcileEdit(ctx context.Context, edit *editResult) error 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	edit.latency, edit.done = time.Since(s.start)-edit.at, true
+	edit.latency = time.Since(s.start) - edit.at
+	edit.done = true
 	return nil
 }
 

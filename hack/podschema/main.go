@@ -67,7 +67,8 @@ func adjustStrategy(strategy object) {
 }
 
 func adjustTemplate(template object) {
-	metadata, pod := at(template, "properties", "metadata"), at(template, "properties", "spec")
+	metadata := at(template, "properties", "metadata")
+	pod := at(template, "properties", "spec")
 	delete(at(pod, "properties"), "ephemeralContainers") // not allowed in a template
 	adjustRecursively(metadata)
 	adjustRecursively(pod)
@@ -112,7 +113,8 @@ const quantityPattern = `^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE
 func replaceQuantity(schema object) {
 	clear(schema)
 	schema["x-kubernetes-preserve-unknown-fields"] = true
-	schema["pattern"], schema["maxLength"] = quantityPattern, 64
+	schema["pattern"] = quantityPattern
+	schema["maxLength"] = 64
 	schema["minimum"], schema["maximum"] = 0, 1e18
 	schema["not"] = object{"enum": []bool{true, false}}
 	schema["minProperties"], schema["maxProperties"] = 1, 0

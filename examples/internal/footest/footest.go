@@ -21,7 +21,8 @@ import (
 // server holds a Foo that cannot be decoded, which would prevent a client-go informer from syncing.
 // run must return nil when its context is canceled.
 func CheckOutput(t *testing.T, run func(context.Context, *rest.Config, func(string, ...any)) error) {
-	ctx, cp := t.Context(), controlplane.ForTest(t, controlplane.Config{})
+	ctx := t.Context()
+	cp := controlplane.ForTest(t, controlplane.Config{})
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

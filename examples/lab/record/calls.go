@@ -85,7 +85,8 @@ type recordedSource struct {
 func (s recordedSource) ListWithContext(ctx context.Context, o metav1.ListOptions) (k8sruntime.Object, error) {
 	list, err := s.ListerWatcherWithContext.ListWithContext(ctx, o)
 	s.p.update(func(state *state) {
-		state.Lists, state.WatchStatus = state.Lists+1, "has listed"
+		state.Lists++
+		state.WatchStatus = "has listed"
 		if err != nil {
 			state.WatchStatus = "error: the list has failed: " + err.Error()
 		}
@@ -99,7 +100,8 @@ func (s recordedSource) WatchWithContext(ctx context.Context, o metav1.ListOptio
 		return nil, err
 	}
 	s.p.update(func(state *state) {
-		state.Watches, state.WatchStatus = state.Watches+1, "watching from rv "+o.ResourceVersion
+		state.Watches++
+		state.WatchStatus = "watching from rv " + o.ResourceVersion
 	})
 
 	// The buffer lets events arrive while the Reflector is stopped.
@@ -169,7 +171,10 @@ func (f recordedFIFO) Pop(process cache.PopProcessFunc) (any, error) {
 	return f.Queue.Pop(func(deltas any, isInInitialList bool) error {
 		delta := deltas.(cache.Deltas).Newest()
 		popped := describe(delta.Type, delta.Object)
-		f.g.p.update(func(state *state) { state.Popped, f.g.p.allPopped = []object{popped}, append(f.g.p.allPopped, popped) })
+		f.g.p.update(func(state *state) {
+			state.Popped = []object{popped}
+			f.g.p.allPopped = append(f.g.p.allPopped, popped)
+		})
 		finish("pops " + popped.Type + " " + popped.Name)
 		return process(deltas, isInInitialList)
 	})
@@ -255,7 +260,10 @@ type recordedQueue struct {
 func (q recordedQueue) Add(key string) {
 	finish := q.g.breakpoint("Add", "handler")
 	defer finish("calls " + q.g.p.callback.Type + ", which enqueues " + key)
-	q.g.p.update(func(state *state) { state.Handled, state.Popped = append(state.Handled, q.g.p.callback), nil })
+	q.g.p.update(func(state *state) {
+		state.Handled = append(state.Handled, q.g.p.callback)
+		state.Popped = nil
+	})
 	q.TypedRateLimitingInterface.Add(key)
 }
 

@@ -38,7 +38,9 @@ func (p *pipeline) useOurListerWatcher(idleTimeout time.Duration) *informer.List
 
 // freezeWatches holds back the events of the watches that rule selects, until lift is called.
 func (p *pipeline) freezeWatches(rule faultproxy.Rule) (lift func()) {
-	p.isWatchBroken, rule.Match, rule.Freeze = true, faultproxy.IsWatch, true
+	p.isWatchBroken = true
+	rule.Match = faultproxy.IsWatch
+	rule.Freeze = true
 	return p.proxy.Add(rule)
 }
 
@@ -175,7 +177,8 @@ func longBackoff(r *recorder) {
 	both := r.newPair()
 	both.ours.rateLimiter = controller.NewCappedRateLimiter[string](controller.DefaultBaseDelay, controller.DefaultMaxDelay)
 	both.each((*pipeline).startConverged)
-	liftAlone, liftOurs := both.alone.failWrites(), both.ours.failWrites()
+	liftAlone := both.alone.failWrites()
+	liftOurs := both.ours.failWrites()
 	both.each(func(p *pipeline) {
 		p.scale("web", 2)
 		p.deliver()

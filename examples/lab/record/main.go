@@ -32,8 +32,10 @@ func main() {
 		log.Fatal("usage: record PAGE")
 	}
 	klog.SetLogger(klog.Logger{}) // the scenes cause errors on purpose
-	ctx, config := context.Background(), controlPlaneConfig()
-	config.Build, config.Out = true, os.Stdout
+	ctx := context.Background()
+	config := controlPlaneConfig()
+	config.Build = true
+	config.Out = os.Stdout
 	control := must(controlplane.Start(ctx, config))
 	defer control.Stop()
 

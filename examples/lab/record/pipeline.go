@@ -104,7 +104,8 @@ func (p *pipeline) start() {
 	p.queue = newObservedWorkqueue(p.rateLimiter)
 	context.AfterFunc(p.ctx, func() { fifo.Close(); p.queue.ShutDown() })
 
-	source, foos := recordedSource{p.source, p}, client.NewForConfigOrDie(p.config()).Foos(p.namespace)
+	source := recordedSource{p.source, p}
+	foos := client.NewForConfigOrDie(p.config()).Foos(p.namespace)
 	requests := &cache.ListWatch{ListWithContextFunc: source.ListWithContext, WatchFuncWithContext: source.WatchWithContext}
 	controllerFor := func(g *goroutine) *fooController {
 		c := &fooController{
@@ -120,9 +121,11 @@ func (p *pipeline) start() {
 	newGoroutine := func(name string, worker *workerState) *goroutine {
 		return &goroutine{name: name, p: p, worker: worker, starting: make(chan string), finished: make(chan call, 1)}
 	}
-	p.reflector, p.resyncTimer = newGoroutine("The Reflector", nil), newGoroutine("The Reflector", nil)
+	p.reflector = newGoroutine("The Reflector", nil)
+	p.resyncTimer = newGoroutine("The Reflector", nil)
 	p.informer = newGoroutine("The informer", nil)
-	p.worker1, p.worker2 = newGoroutine("Worker 1", &p.state.Workers[0]), newGoroutine("Worker 2", &p.state.Workers[1])
+	p.worker1 = newGoroutine("Worker 1", &p.state.Workers[0])
+	p.worker2 = newGoroutine("Worker 2", &p.state.Workers[1])
 	go controllerFor(p.reflector).runReflector(p.ctx, p.resyncPeriod)
 	go controllerFor(p.informer).processDeltas()
 	go controllerFor(p.worker1).runWorker(p.ctx)
@@ -134,7 +137,10 @@ func (p *pipeline) startConverged() {
 	p.start()
 	p.applyList()
 	p.settle()
-	p.update(func(s *state) { s.Call, s.Handled = call{}, nil })
+	p.update(func(s *state) {
+		s.Call = call{}
+		s.Handled = nil
+	})
 }
 
 func (p *pipeline) update(change func(*state)) {
@@ -151,9 +157,12 @@ func (p *pipeline) current() (s state) {
 // snapshot returns the state for one step, and starts the next step.
 func (p *pipeline) snapshot() (s state) {
 	p.update(func(current *state) {
-		s, current.Call, current.Handled = *current, call{}, nil
+		s = *current
+		current.Call = call{}
+		current.Handled = nil
 		s.Events = slices.Clone(s.Events)
-		s.fifoStart, s.fifoEnd = len(p.allPopped), len(p.allPopped)+int(p.fifoLength.Load())
+		s.fifoStart = len(p.allPopped)
+		s.fifoEnd = len(p.allPopped) + int(p.fifoLength.Load())
 	})
 	for _, foo := range must(p.user.List(p.ctx, metav1.ListOptions{})).Items {
 		spec, _, _ := unstructured.NestedFieldNoCopy(foo.Object, "spec", "replicas")

@@ -64,7 +64,8 @@ func (q *observedWorkqueue) snapshot() workqueueState {
 		panic(fmt.Sprintf("client-go has queued %v, but the calls give dirty=%v and processing=%v", q.queue, q.dirty, q.processing))
 	}
 	s := workqueueState{Queue: slices.Clone(q.queue), Dirty: sets.List(q.dirty), Processing: sets.List(q.processing)}
-	s.Delayed, s.Failures = map[string]string{}, map[string]int{}
+	s.Delayed = map[string]string{}
+	s.Failures = map[string]int{}
 	for key, at := range q.readyAt {
 		s.Delayed[key] = roundDuration(at.Sub(q.clock.Now())).String()
 	}
