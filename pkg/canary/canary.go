@@ -226,7 +226,8 @@ func (c *Canary) observe(lease any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if renewTime := lease.(*coordinationv1.Lease).Spec.RenewTime; renewTime != nil {
-		c.observed, c.delay = renewTime.Time, max(time.Since(renewTime.Time), 0)
+		c.observed = renewTime.Time
+		c.delay = max(time.Since(renewTime.Time), 0)
 	}
 }
 

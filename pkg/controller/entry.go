@@ -56,7 +56,8 @@ func (e Entry) HoldsWorker() bool { return e.State == StateProcessing && !e.Aban
 // Describe returns a short phrase that says what the key is doing or waiting for, such as "requeued
 // in 5s, or on the next event".
 func (e Entry) Describe() string {
-	since, until := time.Since(e.Since).Round(time.Second), time.Until(e.Due).Round(time.Second)
+	since := time.Since(e.Since).Round(time.Second)
+	until := time.Until(e.Due).Round(time.Second)
 	switch {
 	case e.Batched:
 		return fmt.Sprintf("batching events for another %s, or until an event that cannot wait", until)

@@ -72,6 +72,7 @@ func (r *requiredIndexes) validate() error {
 			return fmt.Errorf("index %q does not exist: add it, or use one of %q", index.name, slices.Sorted(maps.Keys(existing)))
 		}
 	}
-	r.indexes, r.isValidated = nil, true
+	r.indexes = nil
+	r.isValidated = true
 	return nil
 }

@@ -42,7 +42,8 @@ func splitAnnotationKeys(fields []string) (paths, keys []string) {
 	for _, path := range fields {
 		rest, hasPrefix := strings.CutPrefix(path, annotationsPath+"['")
 		if key, hasSuffix := strings.CutSuffix(rest, "']"); hasPrefix && hasSuffix {
-			keys, path = append(keys, key), annotationsPath
+			keys = append(keys, key)
+			path = annotationsPath
 		}
 		paths = append(paths, path)
 	}

@@ -49,7 +49,8 @@ func (o *Options) MetricLabels() map[string]string {
 // o.Shard for the Lease of this process. If o.LeaderElectionNamespace is empty, Lease reads the
 // namespace of the kubeconfig or of the pod.
 func (o *Options) Lease(shard string) cache.ObjectName {
-	namespace, name := o.LeaderElectionNamespace, o.Name
+	namespace := o.LeaderElectionNamespace
+	name := o.Name
 	if namespace == "" {
 		namespace, _, _ = o.kubeconfig().Namespace() // LoadConfig reports an invalid kubeconfig
 	}

@@ -33,7 +33,8 @@ func mainPort(spec v1alpha1.WebAppSpec) (main corev1.ContainerPort, declared boo
 	for _, port := range spec.Template.Spec.Containers[0].Ports {
 		matches := port.Protocol == corev1.ProtocolTCP && (spec.Port == 0 || spec.Port == port.ContainerPort)
 		if matches && (!declared || port.Name == portName) {
-			main, declared = port, true
+			main = port
+			declared = true
 		}
 	}
 	return main, declared
@@ -129,7 +130,8 @@ func probedPort(spec v1alpha1.WebAppSpec) (_ intstr.IntOrString, found bool) {
 // container can listen on a port without declaring it. port.TargetPort must not be nil.
 func targetContainer(pod *corev1ac.PodSpecApplyConfiguration, port v1alpha1.ServicePort) *corev1ac.ContainerApplyConfiguration {
 	isTarget := func(p corev1ac.ContainerPortApplyConfiguration) bool {
-		name, number := intstr.FromString(ptr.Deref(p.Name, "")), intstr.FromInt32(ptr.Deref(p.ContainerPort, 0))
+		name := intstr.FromString(ptr.Deref(p.Name, ""))
+		number := intstr.FromInt32(ptr.Deref(p.ContainerPort, 0))
 		return (*port.TargetPort == name || *port.TargetPort == number) &&
 			ptr.Deref(p.Protocol, corev1.ProtocolTCP) == cmp.Or(port.Protocol, corev1.ProtocolTCP)
 	}

@@ -111,7 +111,9 @@ func (c *Controller) reconcileTooLarge(ctx context.Context, app *v1alpha1.WebApp
 	counts := c.replicaCounts(ctx, app, observed{err: errors.New(problem)})
 	return controller.Result{}, status.Update(ctx, statusPatcher{client}, c.events, app, func(app *v1alpha1.WebApp) {
 		s := &app.Status
-		s.Replicas, s.ReadyReplicas, s.UpdatedReplicas = counts.Replicas, counts.ReadyReplicas, counts.UpdatedReplicas
+		s.Replicas = counts.Replicas
+		s.ReadyReplicas = counts.ReadyReplicas
+		s.UpdatedReplicas = counts.UpdatedReplicas
 		state := status.Degraded("TooLarge", problem+". Until then, the spec has no effect.")
 		// DependenciesReady is False too, because the dependencies cannot be read from the spec.
 		status.SetWithDependencies(&s.Conditions, app.Generation, state, status.Waiting("TooLarge", ""))

@@ -75,7 +75,8 @@ func (t childTrimmer) trimmedMetadata(o informer.Object) metav1.ObjectMeta {
 	kept := informer.Identity(o)
 	if isChild(o) {
 		t.metadata(o)
-		kept.Annotations, kept.ManagedFields = o.GetAnnotations(), o.GetManagedFields()
+		kept.Annotations = o.GetAnnotations()
+		kept.ManagedFields = o.GetManagedFields()
 		kept.OwnerReferences = []metav1.OwnerReference{*metav1.GetControllerOfNoCopy(o)}
 	}
 	if shard, found := o.GetLabels()[apis.ShardLabel]; found {

@@ -84,7 +84,9 @@ func newInformerFor(lw cache.ListerWatcher, config *rest.Config, example runtime
 	if err != nil || !isSameCluster || list.Name != "" {
 		return nil, fmt.Errorf("%s is not the URL of a list at %s", path, config.Host)
 	}
-	o.Namespace, o.LabelSelector, o.FieldSelector = list.Namespace, query.Get("labelSelector"), query.Get("fieldSelector")
+	o.Namespace = list.Namespace
+	o.LabelSelector = query.Get("labelSelector")
+	o.FieldSelector = query.Get("fieldSelector")
 	return newInformer(config, object, list.Resource, o)
 }
 

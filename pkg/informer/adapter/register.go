@@ -151,7 +151,8 @@ func fieldOf[T any](pointer any, name string) *T {
 	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
 		return nil
 	}
-	field, want := v.Elem().FieldByName(name), reflect.TypeFor[T]()
+	field := v.Elem().FieldByName(name)
+	want := reflect.TypeFor[T]()
 	if field.Kind() != want.Kind() || !field.Type().ConvertibleTo(want) {
 		return nil
 	}

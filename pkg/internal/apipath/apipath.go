@@ -36,9 +36,12 @@ func Parse(path string) (Path, bool) {
 	var p Path
 	switch {
 	case segments[0] == "api" && len(segments) > 2:
-		p.Resource.Version, segments = segments[1], segments[2:]
+		p.Resource.Version = segments[1]
+		segments = segments[2:]
 	case segments[0] == "apis" && len(segments) > 3:
-		p.Resource.Group, p.Resource.Version, segments = segments[1], segments[2], segments[3:]
+		p.Resource.Group = segments[1]
+		p.Resource.Version = segments[2]
+		segments = segments[3:]
 	default:
 		return Path{}, false
 	}
@@ -47,16 +50,20 @@ func Parse(path string) (Path, bool) {
 		// that namespace. Only the names of the two subresources tell them apart.
 		isNamespaceSubresource := p.Resource.Group == "" && (segments[2] == "status" || segments[2] == "finalize")
 		if !isNamespaceSubresource {
-			p.Namespace, segments = segments[1], segments[2:]
+			p.Namespace = segments[1]
+			segments = segments[2:]
 		}
 	}
 	switch len(segments) {
 	case 1:
 		p.Resource.Resource = segments[0]
 	case 2:
-		p.Resource.Resource, p.Name = segments[0], segments[1]
+		p.Resource.Resource = segments[0]
+		p.Name = segments[1]
 	case 3:
-		p.Resource.Resource, p.Name, p.Subresource = segments[0], segments[1], segments[2]
+		p.Resource.Resource = segments[0]
+		p.Name = segments[1]
+		p.Subresource = segments[2]
 	default:
 		return Path{}, false
 	}

@@ -53,7 +53,8 @@ func (f *Filter) FailureUnlessRoutine(err error, isRoutine bool) (shouldLog bool
 	if f.loggedAt == nil {
 		f.loggedAt = map[string]time.Time{}
 	}
-	f.loggedAt[cause], f.isLogged = time.Now(), true
+	f.loggedAt[cause] = time.Now()
+	f.isLogged = true
 	return true
 }
 
@@ -64,9 +65,11 @@ func (f *Filter) Success() (failedFor time.Duration, shouldLog bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.isLogged {
-		failedFor, shouldLog = time.Since(f.failingSince).Round(time.Second), true
+		failedFor = time.Since(f.failingSince).Round(time.Second)
+		shouldLog = true
 	}
-	f.failingSince, f.isLogged = time.Time{}, false
+	f.failingSince = time.Time{}
+	f.isLogged = false
 	return failedFor, shouldLog
 }
 

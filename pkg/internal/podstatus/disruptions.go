@@ -68,7 +68,8 @@ func findRestarts(pod *corev1.Pod) (restarts []Problem) {
 			continue
 		}
 		p := describeExit(pod, c, exit)
-		p.Summary, p.Since = fmt.Sprintf("restart %d: %s", c.status.RestartCount, p.Summary), exit.FinishedAt.Time
+		p.Summary = fmt.Sprintf("restart %d: %s", c.status.RestartCount, p.Summary)
+		p.Since = exit.FinishedAt.Time
 		restarts = append(restarts, p.forPod(pod, c.String()))
 	}
 	return restarts

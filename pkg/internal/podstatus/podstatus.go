@@ -93,7 +93,8 @@ func Problems(ctx context.Context, client rest.Interface, namespace, selector st
 // The latest ReplicaSet is the one whose oldest pod was created last. The newest pod does not
 // reliably identify it, because an older ReplicaSet also creates new pods to replace evicted pods.
 func podsOfLatestReplicaSet(pods []corev1.Pod) []corev1.Pod {
-	byHash, latest := map[string][]corev1.Pod{}, ""
+	byHash := map[string][]corev1.Pod{}
+	latest := ""
 	for _, p := range pods {
 		hash := p.Labels[appsv1.DefaultDeploymentUniqueLabelKey]
 		if byHash[hash] == nil {

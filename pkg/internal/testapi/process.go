@@ -105,9 +105,11 @@ func (e Endpoints) CheckBody(path, text string, want bool) {
 func (e Endpoints) CheckProbe(when, path, wantFailing string) {
 	e.T.Helper()
 	response := e.Get(path)
-	wantCode, wantText := http.StatusOK, "ok"
+	wantCode := http.StatusOK
+	wantText := "ok"
 	if wantFailing != "" {
-		wantCode, wantText = http.StatusServiceUnavailable, "[-]"+wantFailing+" failed"
+		wantCode = http.StatusServiceUnavailable
+		wantText = "[-]" + wantFailing + " failed"
 	}
 	if response.Code != wantCode || !strings.Contains(response.Body.String(), wantText) {
 		e.T.Errorf("%s: %s responds with %d and %q, want %d and %q", when, path, response.Code, response.Body, wantCode, wantText)

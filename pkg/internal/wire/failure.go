@@ -91,7 +91,8 @@ func takesString(t reflect.Type, invalid []byte) bool {
 // field, even managedFields, can be invalid or nested too deeply.
 func (f *Failure) setMetadataAndConditions(raw []byte) {
 	object := membersOf(raw)
-	f.APIVersion, f.Kind = unquote(object["apiVersion"]), unquote(object["kind"])
+	f.APIVersion = unquote(object["apiVersion"])
+	f.Kind = unquote(object["kind"])
 	for name, value := range membersOf(object["metadata"]) {
 		// Ignore errors, so that one invalid field does not hide the remaining fields.
 		_ = json.Unmarshal(fmt.Appendf(nil, "{%q:%s}", name, value), &f.ObjectMeta, clientGoOptions)

@@ -31,6 +31,9 @@ func (i *Identity) Unmarshal(object []byte) error {
 		err = cmp.Or(err, fieldErr)
 		return string(content)
 	}
-	i.Namespace, i.Name, i.UID, i.ResourceVersion = text(tagNamespace), text(tagName), types.UID(text(tagUID)), text(tagResourceVersion)
+	i.Namespace = text(tagNamespace)
+	i.Name = text(tagName)
+	i.UID = types.UID(text(tagUID))
+	i.ResourceVersion = text(tagResourceVersion)
 	return err
 }

@@ -100,7 +100,8 @@ func resolve(t reflect.Type, names []string) (steps []step, found int, available
 		if !exists {
 			return steps, found, slices.Sorted(maps.Keys(fields))
 		}
-		steps, t = append(steps, f.steps...), f.goType
+		steps = append(steps, f.steps...)
+		t = f.goType
 	}
 	return steps, found, nil
 }
@@ -130,7 +131,8 @@ func fieldsOf(t reflect.Type) map[string]field {
 		case f.Type == reflect.TypeFor[metav1.TypeMeta]():
 			// kubectl explain lists these two fields, but protobuf does not encode them.
 			absent := field{[]step{{number: noField}}, reflect.TypeFor[string]()}
-			fields["apiVersion"], fields["kind"] = absent, absent
+			fields["apiVersion"] = absent
+			fields["kind"] = absent
 		case name == "" && f.Anonymous:
 			maps.Copy(fields, prependSteps(stepsTo(f), fieldsOf(f.Type)))
 		case stepsTo(f) != nil:

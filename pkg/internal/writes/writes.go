@@ -104,7 +104,8 @@ func isEviction(r *http.Request) bool {
 // eviction, it also checks the DeleteOptions in the request body. It returns true if it cannot read
 // that body, because a deletion must never be assumed on a guess.
 func MayBeDryRun(r *http.Request) bool {
-	options, isReadable := metav1.DeleteOptions{}, true
+	options := metav1.DeleteOptions{}
+	isReadable := true
 	if r.Method == http.MethodDelete {
 		isReadable = decodeBody(r, &options)
 	} else if isEviction(r) {

@@ -30,7 +30,9 @@ func NewLeaseClient(config *rest.Config, namespace string) (coordinationclient.L
 
 func newLeaseClient(config *rest.Config, namespace string, timeout time.Duration) (coordinationclient.LeaseInterface, error) {
 	config = rest.CopyConfig(config)
-	config.QPS, config.RateLimiter, config.Timeout = -1, nil, timeout
+	config.QPS = -1
+	config.RateLimiter = nil
+	config.Timeout = timeout
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return closingTransport{next} })
 	client, err := coordinationclient.NewForConfig(config)
 	if err != nil {

@@ -73,7 +73,8 @@ func (c *leaseClient) withMetadata(lease *coordinationv1.Lease) *coordinationv1.
 // than this process would. The processes keep sharing the Lease, so that a rollout that changes the
 // selection never has two leaders.
 func (c *leaseClient) checkSelection(lease *coordinationv1.Lease) {
-	leader, selection := ptr.Deref(lease.Spec.HolderIdentity, ""), lease.Annotations[selectionAnnotation]
+	leader := ptr.Deref(lease.Spec.HolderIdentity, "")
+	selection := lease.Annotations[selectionAnnotation]
 	if leader == "" || selection == "" || c.selection == "" || selection == c.selection {
 		return
 	}

@@ -51,7 +51,8 @@ func (d diagnosis) String() string {
 func (v *controllerView) explain(ctx context.Context, key cache.ObjectName) diagnosis {
 	// Call queryLive before reading the cache, because it waits for the cache to catch up.
 	live, liveErr := v.queryLiveInTime(ctx, key)
-	s, o := v.snapshot(), v.object(key)
+	s := v.snapshot()
+	o := v.object(key)
 	if o != nil {
 		v.rememberLive(key, o, live)
 	}

@@ -43,7 +43,9 @@ func (f filter) matches(d diagnosis) bool {
 }
 
 func (v *controllerView) pipeline(f filter, queues queueSummaries) pipeline {
-	now, s, recent := time.Now(), v.snapshot(), v.Queue.Recent()
+	now := time.Now()
+	s := v.snapshot()
+	recent := v.Queue.Recent()
 	verdicts, objects := v.diagnoseAll(s, f)
 	return pipeline{
 		Kind:     v.name(),
@@ -64,7 +66,8 @@ func (v *controllerView) pipeline(f filter, queues queueSummaries) pipeline {
 // diagnoses that match f, up to maxListedObjects.
 func (v *controllerView) diagnoseAll(s *snapshot, f filter) (verdicts map[verdict]int, listed []diagnosis) {
 	// Avoid nil, which would be encoded as null in JSON.
-	verdicts, listed = map[verdict]int{}, []diagnosis{}
+	verdicts = map[verdict]int{}
+	listed = []diagnosis{}
 	for _, o := range v.objects() {
 		key := cache.MetaObjectToName(o)
 		d := s.diagnose(key, o, v.rememberedLive(key, o))

@@ -48,7 +48,8 @@ func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShow
 		u.Period = min(u.Period, now.Sub(recent[0].StartTime)-recent[0].Duration)
 	}
 
-	byNamespace, byKey := map[string]time.Duration{}, map[string]time.Duration{}
+	byNamespace := map[string]time.Duration{}
+	byKey := map[string]time.Duration{}
 	add := func(key cache.ObjectName, start time.Time, duration time.Duration) {
 		beforePeriod := max(now.Sub(start)-u.Period, 0)
 		duration -= beforePeriod
@@ -70,7 +71,8 @@ func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShow
 			add(e.Key, e.Since, now.Sub(e.Since))
 		}
 	}
-	u.Namespaces, u.Keys = largestConsumers(byNamespace, u.Total), largestConsumers(byKey, u.Total)
+	u.Namespaces = largestConsumers(byNamespace, u.Total)
+	u.Keys = largestConsumers(byKey, u.Total)
 	return u
 }
 

@@ -24,7 +24,8 @@ type QueueRecorder struct {
 // of the "controller" label.
 func NewQueueRecorder(name string) *QueueRecorder {
 	registry := prometheus.NewRegistry()
-	factory, labels := promauto.With(registry), prometheus.Labels{"controller": name}
+	factory := promauto.With(registry)
+	labels := prometheus.Labels{"controller": name}
 	return &QueueRecorder{
 		registry: registry,
 		reconcileDuration: factory.NewHistogramVec(prometheus.HistogramOpts{

@@ -39,7 +39,8 @@ func (r *Runner) recordProgress(next controller.ReconcileFunc) controller.Reconc
 func (r *Runner) reportStalls(ctx context.Context, isStopping func() bool) {
 	var loggedAt time.Time
 	wait.UntilWithContext(ctx, func(context.Context) {
-		stalled, mayLog := r.findStalls(), time.Since(loggedAt) >= stallLogInterval
+		stalled := r.findStalls()
+		mayLog := time.Since(loggedAt) >= stallLogInterval
 		if isStopping() { // the queue takes no more keys
 			stalled = map[stall.Stage][]cache.ObjectName{stall.Worker: stalled[stall.Worker]}
 		}
@@ -59,7 +60,8 @@ func (r *Runner) reportStalls(ctx context.Context, isStopping func() bool) {
 // and does not wait for an event handler, an index function or a reconcile.
 func (r *Runner) findStalls() map[stall.Stage][]cache.ObjectName {
 	r.progress.Observe(r.unpausedObjects)
-	entries, stalled := r.queue.Entries(), map[stall.Stage][]cache.ObjectName{}
+	entries := r.queue.Entries()
+	stalled := map[stall.Stage][]cache.ObjectName{}
 	queue := stall.NewQueueState(time.Now(), r.queue.Options(), entries, r.queue.Recent())
 	check := func(key cache.ObjectName, e controller.Entry, o stall.Object) {
 		// A cache that has not synced has its own alerts.

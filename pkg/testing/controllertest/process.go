@@ -87,7 +87,9 @@ func StartProcess(t testing.TB, config *rest.Config, flags ...string) *Process {
 		"--metrics-bind-address="+p.MetricsAddress, "--debug-bind-address="+p.DebugAddress)
 	p.command.Args = append(p.command.Args, flags...)
 	p.command.Env = append(os.Environ(), runMainVariable+"=true", "KUBE_CACHE_MUTATION_DETECTOR=true", "KUBECONFIG="+kubeconfigFile)
-	p.command.Stdout, p.command.Stderr, p.command.SysProcAttr = t.Output(), t.Output(), controlplane.ChildAttributes()
+	p.command.Stdout = t.Output()
+	p.command.Stderr = t.Output()
+	p.command.SysProcAttr = controlplane.ChildAttributes()
 	if err := p.command.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -136,7 +136,8 @@ func (c *ControlPlane) AddPeer(ctx context.Context, via func(etcd string) string
 	if via != nil {
 		etcdURL = "http://" + via(strings.TrimPrefix(etcdURL, "http://"))
 	}
-	config, peer := c.Config(), c.newAPIServer(port, etcdURL)
+	config := c.Config()
+	peer := c.newAPIServer(port, etcdURL)
 	config.Host = "https://127.0.0.1:" + port
 	peer.name += "-peer-" + port // gives it a separate log file
 	restart = func() error {

@@ -141,7 +141,8 @@ func (c condaForge) makeTempDir() (string, error) {
 // runQuietly runs cmd without printing its output. If the command fails, the returned error
 // includes the last line of the output. cmd must have been created with ctx.
 func runQuietly(ctx context.Context, cmd *exec.Cmd) error {
-	cmd.SysProcAttr, cmd.WaitDelay = ChildAttributes(), time.Second
+	cmd.SysProcAttr = ChildAttributes()
+	cmd.WaitDelay = time.Second
 	cmd.Cancel = func() error {
 		// If the command has its own process group, also kill its children.
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)

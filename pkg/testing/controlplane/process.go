@@ -94,7 +94,9 @@ func (p *process) run() error {
 		_ = cmd.Wait() // exitError looks at cmd.ProcessState
 		close(exited)
 	}()
-	p.cmd, p.exited, p.stopped = cmd, exited, false
+	p.cmd = cmd
+	p.exited = exited
+	p.stopped = false
 	return nil
 }
 

@@ -47,7 +47,8 @@ func typeAndKind(object runtime.Object) (reflect.Type, schema.GroupVersionKind, 
 	if _, untyped := object.(runtime.Unstructured); untyped || value.Kind() != reflect.Pointer || value.IsNil() {
 		return nil, schema.GroupVersionKind{}, errors.New("pass a pointer to the resource's own Go type, such as &v1.Backup{}")
 	}
-	goType, kind := value.Type().Elem(), object.GetObjectKind().GroupVersionKind()
+	goType := value.Type().Elem()
+	kind := object.GetObjectKind().GroupVersionKind()
 	kind.Kind = cmp.Or(kind.Kind, goType.Name())
 	return goType, kind, nil
 }

@@ -130,7 +130,8 @@ func check(file string, object runtime.Object) (findings, pruned []finding, _ er
 			return nil, nil, err
 		}
 		for _, f := range found {
-			f.kindAndVersion, f.fromOtherVersion = kind.Kind+" "+version.Name, isOtherVersion
+			f.kindAndVersion = kind.Kind + " " + version.Name
+			f.fromOtherVersion = isOtherVersion
 			switch i := slices.IndexFunc(findings, func(other finding) bool { return other.field == f.field }); {
 			case i < 0:
 				findings = append(findings, f)

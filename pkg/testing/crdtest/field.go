@@ -94,7 +94,8 @@ var identifier = regexp.MustCompile(`\w+`)
 // returns false if f is neither a list nor a map.
 func (f field) element() (field, bool) {
 	var c field
-	path, goType := f.path+"[*]", elementType(f.goType)
+	path := f.path + "[*]"
+	goType := elementType(f.goType)
 	switch s := f.schema; {
 	case s.Items != nil && s.Items.Schema != nil:
 		c = f.child(path, s.Items.Schema, goType, func(value any) any { return []any{value} })

@@ -96,7 +96,8 @@ func tagName(f reflect.StructField) string {
 
 // jsonNames returns the sorted JSON names of all struct fields in t, at any depth.
 func jsonNames(t reflect.Type) []string {
-	names, seen := map[string]bool{}, map[reflect.Type]bool{}
+	names := map[string]bool{}
+	seen := map[reflect.Type]bool{}
 	var visit func(reflect.Type)
 	visit = func(t reflect.Type) {
 		if seen[t] {

@@ -103,7 +103,8 @@ func describeKubernetesType(group []finding) string {
 // summarize returns the first line of the failure message for a group of findings. The line gives
 // the number of findings and shows the first finding as an example.
 func summarize(group []finding) string {
-	first, count := group[0], "1 field admits"
+	first := group[0]
+	count := "1 field admits"
 	if len(group) > 1 {
 		count = fmt.Sprint(len(group), " fields admit")
 	}
@@ -142,7 +143,8 @@ func groupBy(findings []finding, key func(finding) string) (groups [][]finding) 
 	for _, f := range findings {
 		i, ok := indexes[key(f)]
 		if !ok {
-			i, groups = len(groups), append(groups, nil)
+			i = len(groups)
+			groups = append(groups, nil)
 			indexes[key(f)] = i
 		}
 		groups[i] = append(groups[i], f)

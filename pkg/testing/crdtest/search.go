@@ -153,7 +153,9 @@ func (s search) smallest(f field) (value any, decodes bool) {
 func (s search) smallestObject(f field) map[string]any {
 	object := map[string]any{}
 	if f.isResource() {
-		object["apiVersion"], object["kind"], object["metadata"] = s.apiVersion, s.kind, map[string]any{"name": "example"}
+		object["apiVersion"] = s.apiVersion
+		object["kind"] = s.kind
+		object["metadata"] = map[string]any{"name": "example"}
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.schema.Properties)) {
 		isAlwaysStored := f.schema.Properties[name].Default != nil || slices.Contains(f.schema.Required, name)

@@ -105,7 +105,8 @@ func sampleMatches(pattern string) []string {
 	if pattern == "" || err != nil {
 		return nil
 	}
-	const samples, maxExtra = 240, 24
+	const samples = 240
+	const maxExtra = 24
 	random := rand.New(rand.NewPCG(1, 1))
 	var found []string
 	for i := range samples {

@@ -100,7 +100,9 @@ func (p *Proxy) extendToConnections(r *rule) {
 			connections[connectionOf(w.request)] = true
 		}
 	}
-	r.URL, r.Method, r.OpenWatchesOnly = "", "", false
+	r.URL = ""
+	r.Method = ""
+	r.OpenWatchesOnly = false
 	r.Match = func(request *http.Request) bool { return connections[connectionOf(request)] }
 }
 

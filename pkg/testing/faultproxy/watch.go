@@ -76,12 +76,14 @@ func (p *Proxy) watch(r *http.Request) (*http.Response, error) {
 		return response, err
 	}
 
-	fromServer, wire := response.Body, jsonLines
+	fromServer := response.Body
+	wire := jsonLines
 	body, client := io.Pipe()
 	response.Body = body
 	// Data from the client, such as a ping, goes directly to the API server.
 	if isWebSocket {
-		response.Body, wire = webSocketBody{body, fromServer.(io.Writer)}, webSocketFrames
+		response.Body = webSocketBody{body, fromServer.(io.Writer)}
+		wire = webSocketFrames
 	} else if strings.HasPrefix(response.Header.Get("Content-Type"), runtime.ContentTypeProtobuf) {
 		wire = protobufMessages
 	}

@@ -31,7 +31,8 @@ type activity struct {
 func (a *activity) noteChange() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.latest, a.seen = time.Now(), map[string]bool{}
+	a.latest = time.Now()
+	a.seen = map[string]bool{}
 }
 
 // noteRequest records the start of a request. The caller must call done when the request finishes.

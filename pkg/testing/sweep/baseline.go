@@ -39,7 +39,8 @@ func newBaseline(runs []*result, steps int, ignore compare.IgnoreList) (*baselin
 func findCommonRequests(runs []*result) commonRequests {
 	first := runs[0]
 	common := commonRequests{listedAtStart: first.listedAtStart, watched: first.requests.watched.Intersection(first.written)}
-	writes, reads := make([][]writeID, len(runs)), make([][]readID, len(runs))
+	writes := make([][]writeID, len(runs))
+	reads := make([][]readID, len(runs))
 	for i, r := range runs {
 		common.listedAtStart = common.listedAtStart.Intersection(r.listedAtStart)
 		for _, w := range r.requests.writes {

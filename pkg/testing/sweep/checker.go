@@ -73,7 +73,8 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 		if !c.activity.isIdleFor(idle) {
 			return false, nil
 		}
-		state, unmet = c.currentState(), nil
+		state = c.currentState()
+		unmet = nil
 		latest = c.compareWithBaseline(step, state)
 		if len(latest.findings) > 0 || !latest.equalsBaseline && !c.activity.isIdleFor(c.scenario.Settle) {
 			return false, nil
@@ -96,20 +97,24 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 		}
 	}
 
-	history, requests := c.recorder.history(), c.requests.snapshot()
+	history := c.recorder.history()
+	requests := c.requests.snapshot()
 	observation := compare.Observation{State: state, Counts: requests.counts(history)}
 	findings := c.checkInvariant(history)
 	if c.baseline != nil {
 		tooOften, ignored := c.ignore.Filter(c.baseline.CompareCounts(step, observation.Counts))
-		findings, latest.ignored = append(findings, tooOften...), append(latest.ignored, ignored...)
+		findings = append(findings, tooOften...)
+		latest.ignored = append(latest.ignored, ignored...)
 	}
 	findings = slices.Concat(findings, latest.findings, unmet)
 	if !isComplete && len(latest.findings)+len(unmet) == 0 {
 		findings = append(findings, failure("the controller", "never becomes idle"+requests.describeLastWrite(), ""))
 	}
 
-	c.beforeStep, c.beforeRestart = history.latest(), nil
-	c.result.observations[step], c.result.lastStep = observation, step
+	c.beforeStep = history.latest()
+	c.beforeRestart = nil
+	c.result.observations[step] = observation
+	c.result.lastStep = step
 	c.result.findings = append(c.result.findings, findings...)
 	c.result.ignored = append(c.result.ignored, latest.ignored...)
 	c.result.causedBySkip = append(c.result.causedBySkip, latest.causedBySkip...)

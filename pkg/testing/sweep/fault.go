@@ -99,7 +99,8 @@ func listFaults(steps []Step, common commonRequests) (faults []fault) {
 		}
 		isLast := n == len(steps)-1
 		add := func(f fault) {
-			f.step, f.name = n, fmt.Sprintf("step%d-%s", n+1, toName(f.name))
+			f.step = n
+			f.name = fmt.Sprintf("step%d-%s", n+1, toName(f.name))
 			for slices.ContainsFunc(faults, func(other fault) bool { return other.name == f.name }) {
 				f.name += "-other" // two object names differ only in punctuation
 			}
@@ -143,7 +144,8 @@ func faultsOfWrite(w writeID, isWatched, isInLastStep bool) (faults []fault) {
 		if f.delayedWatches == writtenResource {
 			f.delayedWatches = w.resource
 		}
-		f.write, f.name = w, f.name+"-"+w.String()
+		f.write = w
+		f.name += "-" + w.String()
 		if w.nth > 1 {
 			f.name += fmt.Sprint("-", w.nth)
 		}

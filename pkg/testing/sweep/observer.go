@@ -160,7 +160,8 @@ func (r *writeRequest) collectionID() writeID {
 // fields it changed. after is the object after the write. If the write changed nothing, classify
 // returns the zero value and false.
 func (r *writeRequest) classify(after *unstructured.Unstructured) (_ write, hasChanged bool) {
-	t, before := r.target, r.before
+	t := r.target
+	before := r.before
 	w := write{writeID: writeID{resource: t.resourceName(), subresource: t.subresource}}
 	hasStatusSubresource := r.scope.cluster.hasStatusSubresource(t.resource)
 	switch {
@@ -171,10 +172,12 @@ func (r *writeRequest) classify(after *unstructured.Unstructured) (_ write, hasC
 		if before == nil || before.GetDeletionTimestamp() != nil {
 			return write{}, false
 		}
-		w.verb, w.stored = "delete", before
+		w.verb = "delete"
+		w.stored = before
 
 	case before == nil:
-		w.verb, w.stored = "create", after
+		w.verb = "create"
+		w.stored = after
 		w.changesStatus = !hasStatusSubresource && after.Object["status"] != nil
 
 	default:
@@ -186,7 +189,9 @@ func (r *writeRequest) classify(after *unstructured.Unstructured) (_ write, hasC
 		if len(paths) == 0 {
 			return write{}, false
 		}
-		w.verb, w.stored, w.paths = "update", after, r.normalizePaths(paths)
+		w.verb = "update"
+		w.stored = after
+		w.paths = r.normalizePaths(paths)
 		w.isRollout = compare.IsRollout(before, after, r.normalizer, r.ignore)
 		w.changesStatus = slices.ContainsFunc(paths, compare.IsStatus)
 	}

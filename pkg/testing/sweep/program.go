@@ -66,7 +66,8 @@ func (p Program) Run(ctx context.Context, config *rest.Config) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	home, kubeconfigFile := filepath.Join(dir, "home"), filepath.Join(dir, "kubeconfig")
+	home := filepath.Join(dir, "home")
+	kubeconfigFile := filepath.Join(dir, "kubeconfig")
 	config = rest.CopyConfig(config)
 	config.BearerToken = "unused" // Without credentials, kubectl prompts for them.
 	if err := errors.Join(os.Mkdir(home, 0o700), kubeconfig.Write(kubeconfigFile, config, "sweep", Namespace(ctx))); err != nil {
@@ -81,12 +82,14 @@ func (p Program) Run(ctx context.Context, config *rest.Config) error {
 		command = append(command, expand(word))
 	}
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Dir, cmd.Env = p.Dir, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "KUBECONFIG=" + kubeconfigFile}
+	cmd.Dir = p.Dir
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "KUBECONFIG=" + kubeconfigFile}
 	for name, value := range p.Env {
 		cmd.Env = append(cmd.Env, name+"="+expand(value))
 	}
 	cmd.Stdout, cmd.Stderr = runOf(ctx).log, runOf(ctx).log
-	cmd.SysProcAttr, cmd.WaitDelay = cmp.Or(controlplane.ChildAttributes(), &syscall.SysProcAttr{Setpgid: true}), time.Second
+	cmd.SysProcAttr = cmp.Or(controlplane.ChildAttributes(), &syscall.SysProcAttr{Setpgid: true})
+	cmd.WaitDelay = time.Second
 	killGroup := func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.Cancel = killGroup
 	if err := cmd.Start(); err != nil {

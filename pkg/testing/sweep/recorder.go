@@ -77,7 +77,8 @@ func (r *recorder) watch(resource schema.GroupVersionResource) error {
 // clientFor returns a client and list options for the given resource. Both are restricted to the
 // run's namespace, unless the scenario is cluster-wide.
 func (r *recorder) clientFor(resource schema.GroupVersionResource) (dynamic.ResourceInterface, metav1.ListOptions) {
-	key, options := objectKey{resource: resource}, metav1.ListOptions{}
+	key := objectKey{resource: resource}
+	options := metav1.ListOptions{}
 	switch {
 	case r.scope.isClusterWide:
 	case resource == namespaces:

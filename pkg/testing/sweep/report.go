@@ -38,7 +38,8 @@ type reporter struct {
 }
 
 func (r reporter) report(isIncomplete bool) *Report {
-	report, failedRuns := &Report{Runs: len(r.runs)}, r.runsWith(failed)
+	report := &Report{Runs: len(r.runs)}
+	failedRuns := r.runsWith(failed)
 	var findings [][]compare.Finding
 	for _, run := range failedRuns {
 		findings = append(findings, compare.MergeConditions(r.findingsOf(run)))
@@ -48,7 +49,8 @@ func (r reporter) report(isIncomplete bool) *Report {
 		report.Causes = append(report.Causes, fmt.Sprintf("Cause %d of %d, %s", i+1, len(causes), r.describeCause(cause, failedRuns)))
 	}
 
-	passes, known := len(r.runsWith(passed)), len(r.runsWith(knownFailure))
+	passes := len(r.runsWith(passed))
+	known := len(r.runsWith(knownFailure))
 	summary := fmt.Sprintf("%d of %d runs have findings. Passed: %d, known failures: %d, not tested: %d.",
 		len(failedRuns), len(r.runs), passes, known, len(r.runs)-len(failedRuns)-passes-known)
 	if isIncomplete {
@@ -137,7 +139,8 @@ func (r reporter) describeKnownFailures() (line string) {
 // describeNotCompared returns the report section that lists what the sweep did not check and why.
 // It returns "" if there is nothing to list.
 func (r reporter) describeNotCompared() string {
-	byReason, fields := map[string][]string{}, sets.New[compare.Field]()
+	byReason := map[string][]string{}
+	fields := sets.New[compare.Field]()
 	add := func(reason string, items ...string) { byReason[reason] = append(byReason[reason], items...) }
 	if r.baseline != nil {
 		fields.Insert(r.baseline.Fields()...)

@@ -132,6 +132,7 @@ func dryRunOf(r *http.Request) (*http.Request, error) {
 		return dryRun, nil
 	}
 	body, err := io.ReadAll(r.Body)
-	r.Body, dryRun.Body = io.NopCloser(bytes.NewReader(body)), io.NopCloser(bytes.NewReader(body))
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	dryRun.Body = io.NopCloser(bytes.NewReader(body))
 	return dryRun, err
 }

@@ -83,7 +83,8 @@ func (l *requestLog) startStep(step int) {
 func (l *requestLog) nextID(id writeID) writeID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	id.step, id.nth = l.step, 1
+	id.step = l.step
+	id.nth = 1
 	for _, earlier := range l.sent.writes {
 		if earlier.writeID == id {
 			id.nth++
@@ -150,7 +151,8 @@ func (r requests) objectsWithStatusWrites() map[string]bool {
 // Objects that were created for an already deleted owner are not counted. Any controller with a
 // stale cache can create such objects, and the garbage collector removes them.
 func (r requests) counts(h history) map[compare.Field]int {
-	counts, garbage := map[compare.Field]int{}, sets.New[types.UID]()
+	counts := map[compare.Field]int{}
+	garbage := sets.New[types.UID]()
 	for _, w := range r.writes {
 		for _, member := range w.deletedNames {
 			counts[compare.Field{Object: member, Path: compare.Deletions}]++

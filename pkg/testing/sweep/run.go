@@ -44,7 +44,8 @@ type run struct {
 }
 
 func newRun(ctx context.Context, scenario Scenario, ignore compare.IgnoreList, cluster *cluster, f fault) *run {
-	namespace, r := "sweep-"+rand.String(7), &run{scenario: scenario, ports: map[string]string{}}
+	namespace := "sweep-" + rand.String(7)
+	r := &run{scenario: scenario, ports: map[string]string{}}
 	r.observer = &observer{
 		// The upgrade run has a control plane of its own, so it cannot disturb other runs.
 		scope:      scope{cluster, namespace, scenario.ClusterWide || f.start == atUpgrade},

@@ -37,7 +37,8 @@ func (r *runner) execute(ctx context.Context, f fault, body func(*checker) error
 		return nil, context.Cause(ctx)
 	}
 
-	res.requests, res.written = c.requests.snapshot(), c.recorder.resources()
+	res.requests = c.requests.snapshot()
+	res.written = c.recorder.resources()
 	res.secrets = secretTexts(slices.Concat(r.secrets, c.recorder.versionsOf(secrets.Resource)), c.normalizer)
 	if r.baseline != nil {
 		res.secrets = append(res.secrets, r.baseline.secrets...)

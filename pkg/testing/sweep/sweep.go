@@ -160,7 +160,8 @@ func (s *sweep) run(ctx context.Context) (_ *Report, err error) {
 // sweepUpgrade executes the upgrade test. It starts a separate control plane, because the test
 // changes CRDs, which would affect all other runs.
 func (s *sweep) sweepUpgrade(ctx context.Context) error {
-	upgrade, crds := s.scenario.Upgrade, s.scenario.CRDs
+	upgrade := s.scenario.Upgrade
+	crds := s.scenario.CRDs
 	if len(upgrade.CRDs) > 0 {
 		crds = upgrade.CRDs
 	}
@@ -250,7 +251,8 @@ func (s *sweep) newRunner(ctx context.Context, plane *controlplane.ControlPlane)
 // start more than a second apart, so that values derived from the clock differ between them.
 func (s *sweep) executeBaselines(ctx context.Context, runner *runner) ([]*result, error) {
 	s.progress.Print("running the scenario without faults")
-	runs, start := make([]*result, s.scenario.Baselines), time.Now()
+	runs := make([]*result, s.scenario.Baselines)
+	start := time.Now()
 	return runs, s.inParallel(ctx, len(runs), func(ctx context.Context, i int) (err error) {
 		if err := sleep(ctx, time.Until(start.Add(time.Duration(i)*1100*time.Millisecond))); err != nil {
 			return err

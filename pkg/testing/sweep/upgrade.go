@@ -11,7 +11,8 @@ const upgradeRunName = "upgrade"
 // runUpgrade runs the test described by Scenario.Upgrade. The CRDs of the previous version must
 // already be installed in plane.
 func runUpgrade(c *checker, plane *controlplane.ControlPlane) error {
-	upgrade, res := c.scenario.Upgrade, c.result
+	upgrade := c.scenario.Upgrade
+	res := c.result
 	if err := c.startController(upgrade.Previous); err != nil {
 		return err
 	}
@@ -75,7 +76,8 @@ func upgradeController(c *checker, plane *controlplane.ControlPlane) error {
 	}, c.normalizer)
 	findings, ignoredFindings := c.ignore.Filter(findings)
 	changes, ignoredChanges := c.ignore.Filter(changes)
-	c.result.findings, c.result.changes = append(findings, c.result.findings...), changes
+	c.result.findings = append(findings, c.result.findings...)
+	c.result.changes = changes
 	c.result.ignored = append(ignoredFindings, ignoredChanges...)
 	return nil
 }

@@ -26,7 +26,8 @@ func (l *level) rank() float64 {
 // raiseTo applies rule 4 to a level that cannot have a turn. next is the level that has the turn.
 func (l *level) raiseTo(next *level) {
 	charged := min(next.charged, next.maxRank)
-	l.charged, l.maxRank = max(l.charged, charged), max(l.maxRank, charged)
+	l.charged = max(l.charged, charged)
+	l.maxRank = max(l.maxRank, charged)
 }
 
 // flowFor returns the flow of the item's namespace, and creates the flow if it does not exist.

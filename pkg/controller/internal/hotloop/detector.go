@@ -140,7 +140,10 @@ func (d *Detector) End(r Reconcile) (enqueues bool) {
 	}
 
 	events := d.buffered
-	d.isReconciling, d.buffered, d.triggeredBy, d.isUrgent = false, nil, noEvent, false
+	d.isReconciling = false
+	d.buffered = nil
+	d.triggeredBy = noEvent
+	d.isUrgent = false
 	for _, e := range events {
 		d.handle(e)
 	}
@@ -164,15 +167,18 @@ func (d *Detector) advanceState(r Reconcile) {
 
 	switch {
 	case r.isSlow():
-		d.state, d.iterations = notSuspected, 0
+		d.state = notSuspected
+		d.iterations = 0
 	case d.state != notSuspected && 0 < d.failuresWithoutWrite && d.failuresWithoutWrite <= maxFailuresWithoutWrite:
 		d.state = delayed
 	case d.state == delayed && !r.IsDue:
 		// The delay is not over. The reconcile was triggered by an unrelated event.
 	case d.state == delayed && r.HasWritten:
-		d.state, d.deadline = probing, r.End.Add(EchoWindow)
+		d.state = probing
+		d.deadline = r.End.Add(EchoWindow)
 	case r.Enqueued.After(d.deadline):
-		d.state, d.iterations = notSuspected, 0
+		d.state = notSuspected
+		d.iterations = 0
 	case d.state == delayed:
 		d.state = probing
 	}
@@ -233,7 +239,9 @@ func (d *Detector) countIteration(echo Event) {
 // noteNewWork records an event that is unrelated to the key's own writes. It resets the count of
 // loop iterations.
 func (d *Detector) noteNewWork() {
-	d.triggeredBy, d.iterations, d.pendingIterations = newWork, 0, nil
+	d.triggeredBy = newWork
+	d.iterations = 0
+	d.pendingIterations = nil
 }
 
 // setCause records the given event as the cause of the hot loop. It does nothing if the event's

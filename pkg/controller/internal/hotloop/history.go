@@ -98,7 +98,8 @@ func (h *history) addWrites(r Reconcile) writtenVersions {
 		h.wroteAt = r.End
 	}
 	if h.objects == nil {
-		h.objects, h.deletions = map[string]*writtenObject{}, map[objectName]Event{}
+		h.objects = map[string]*writtenObject{}
+		h.deletions = map[objectName]Event{}
 	}
 	for _, w := range r.Writes {
 		o := h.objects[w.UID]
@@ -203,7 +204,8 @@ func (o *writtenObject) classifyOtherChange(e Event) eventKind {
 		return newWork
 	case slices.ContainsFunc(own.fields, isChanged):
 		// Clone the slice before modifying it, because the caller also uses it.
-		own.fields, own.revertedBy = slices.DeleteFunc(slices.Clone(own.fields), isChanged), new(e)
+		own.fields = slices.DeleteFunc(slices.Clone(own.fields), isChanged)
+		own.revertedBy = new(e)
 		return revert
 	case own.isNewSpec && !e.RaisesGeneration:
 		return specResponse

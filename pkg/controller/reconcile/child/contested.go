@@ -144,7 +144,9 @@ func (h revertHistory) countRevert(drifts []drift) {
 func (h revertHistory) contested() (field, manager string, found bool) {
 	for name, f := range h.byField {
 		if f.reverts >= contestedAfter && (!found || name < field) {
-			field, manager, found = name, f.manager, true
+			field = name
+			manager = f.manager
+			found = true
 		}
 	}
 	return field, manager, found

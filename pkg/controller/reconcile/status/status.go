@@ -141,7 +141,8 @@ func DependenciesNotFound(reason string, messages ...string) State {
 // Only an Invalid error or an error with a State method can supply its own reason. All other errors
 // map to fixed reasons, so that alerts can select them.
 func FromError(err error) State {
-	reason, message := string(apierrors.ReasonForError(err)), untrusted.CauseFirst(err.Error())
+	reason := string(apierrors.ReasonForError(err))
+	message := untrusted.CauseFirst(err.Error())
 	switch {
 	case apierrors.IsInvalid(err) && validReason.MatchString(reason):
 		return Degraded(reason, message)
@@ -243,7 +244,11 @@ func Conditions(o metav1.Object) []metav1.Condition { return statusfield.Conditi
 // in a Go string literal. Longer text is truncated in the middle, because a wrapped error ends with
 // its cause. Sanitize is idempotent.
 func Sanitize(text string) string {
-	const head, cut, tail = 700, " [truncated] ", 311 // 1024 bytes in total
+	const ( // 1024 bytes in total
+		head = 700
+		cut  = " [truncated] "
+		tail = 311
+	)
 	text = untrusted.Escape(text)
 	if len(text) <= head+len(cut)+tail {
 		return text

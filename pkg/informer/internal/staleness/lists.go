@@ -39,7 +39,8 @@ func (t *Tracker) StartList(ctx context.Context) context.Context {
 	ctx, t.stopRequest = context.WithCancel(ctx)
 	t.lists.started++
 	t.lists.startedAt = time.Now()
-	isThrottled, due := t.watches.history.NeedsRelist(), t.lists.notBefore
+	isThrottled := t.watches.history.NeedsRelist()
+	due := t.lists.notBefore
 	t.mu.Unlock()
 
 	if remaining := time.Until(due); isThrottled && remaining > 0 {
@@ -56,8 +57,11 @@ func (t *Tracker) RecordList(resourceVersion string) {
 	if t.lists.completed > 0 && t.lists.isRelistDue() {
 		t.lists.forcedRelists++
 	}
-	t.lists.completed, t.lists.version, t.lists.confirmedVersion = t.lists.started, resourceVersion, ""
-	t.lists.completedAt, t.lists.notBefore = time.Now(), time.Now().Add(relistInterval)
+	t.lists.completed = t.lists.started
+	t.lists.version = resourceVersion
+	t.lists.confirmedVersion = ""
+	t.lists.completedAt = time.Now()
+	t.lists.notBefore = time.Now().Add(relistInterval)
 }
 
 // recordConfirmation records that the cache was found to be up to date with a list from the API

@@ -73,9 +73,11 @@ func (l *ReconcileLog) Observe(objects iter.Seq[metav1.Object]) {
 		key := cache.MetaObjectToName(o)
 		r := l.records[key]
 		if r.covers(o) {
-			r.uid, r.isBehind = o.GetUID(), false // shares the string with the cached version
+			r.uid = o.GetUID() // shares the string with the cached version
+			r.isBehind = false
 		} else if !r.isBehind {
-			r.isBehind, r.since = true, time.Now()
+			r.isBehind = true
+			r.since = time.Now()
 		}
 		kept[key] = r
 	}

@@ -85,15 +85,19 @@ var pathElement = regexp.MustCompile(`\[[^\]]*\]|\.[^.\[]*`)
 // and g differ in exactly one key, it records a pattern that matches any key at that position. For
 // example, .status.pods[web-x7k2p] and .status.pods[web-4rsbw] result in .status.pods[*].
 func (b *Baseline) learnVaryingKey(f, g Field) {
-	elements, others := pathElement.FindAllString(f.Path, -1), pathElement.FindAllString(g.Path, -1)
+	elements := pathElement.FindAllString(f.Path, -1)
+	others := pathElement.FindAllString(g.Path, -1)
 	if f.Object != g.Object || len(elements) != len(others) {
 		return
 	}
-	path, expression, differingKeys := "", "", 0
+	path := ""
+	expression := ""
+	differingKeys := 0
 	for i, element := range elements {
 		switch {
 		case element == others[i]:
-			path, expression = path+element, expression+regexp.QuoteMeta(element)
+			path += element
+			expression += regexp.QuoteMeta(element)
 			continue
 		case strings.HasPrefix(element, "["):
 			path += "[*]"

@@ -139,7 +139,8 @@ func MergeConditions(findings []Finding) (merged []Finding) {
 		}
 		last := &merged[len(merged)-1]
 		last.Message = match[2] // not printed; lets Group tell a wrong status from a wrong message
-		last.Got, last.Want = prependField(last.Got, match[2], f.Got), prependField(last.Want, match[2], f.Want)
+		last.Got = prependField(last.Got, match[2], f.Got)
+		last.Want = prependField(last.Want, match[2], f.Want)
 	}
 	return merged
 }

@@ -45,7 +45,8 @@ type Cause struct {
 // Two runs are similar if each shares more than half of its findings with the other. A wrong guess
 // costs only a trace, because each Cause holds the distinct findings of all its runs.
 func Group(runs [][]Finding) (causes []*Cause) {
-	keysOf, causeOf := make([]sets.Set[findingKey], len(runs)), make([]*Cause, len(runs))
+	keysOf := make([]sets.Set[findingKey], len(runs))
+	causeOf := make([]*Cause, len(runs))
 	for run, findings := range runs {
 		keys := sets.New[findingKey]()
 		for _, f := range findings {
@@ -61,8 +62,11 @@ func Group(runs [][]Finding) (causes []*Cause) {
 			causes = append(causes, cause)
 		}
 		added := slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return cause.keys.Has(keyOf(f)) })
-		cause.Runs, cause.New, cause.keys = append(cause.Runs, run), append(cause.New, added), cause.keys.Union(keys)
-		keysOf[run], causeOf[run] = keys, cause
+		cause.Runs = append(cause.Runs, run)
+		cause.New = append(cause.New, added)
+		cause.keys = cause.keys.Union(keys)
+		keysOf[run] = keys
+		causeOf[run] = cause
 	}
 	return causes
 }

@@ -75,7 +75,8 @@ func (n *Normalizer) AddObject(o *unstructured.Unstructured) {
 		return
 	}
 	const suffixLength = 5 // the API server appends this many characters to generateName
-	name, replacement := o.GetName(), o.GetName()
+	name := o.GetName()
+	replacement := o.GetName()
 	if prefix := o.GetGenerateName(); prefix != "" && strings.HasPrefix(name, prefix) && len(name) == len(prefix)+suffixLength {
 		replacement = prefix + "*"
 	}

@@ -22,12 +22,14 @@ type UpgradeSnapshot struct {
 func CompareUpgrade(s UpgradeSnapshot, n *Normalizer) (findings, otherChanges []Finding) {
 	created := slices.DeleteFunc(slices.Clone(s.After), func(o *unstructured.Unstructured) bool { return withUIDOf(o, s.Before) != nil })
 	for _, before := range s.Before {
-		name, after := n.NameOf(before), withUIDOf(before, s.After)
+		name := n.NameOf(before)
+		after := withUIDOf(before, s.After)
 		if after == nil || after.GetDeletionTimestamp() != nil && before.GetDeletionTimestamp() == nil {
 			deletion := Finding{Kind: Failed, Field: Field{name, Deletions}, Message: "the upgrade deleted the object"}
 			after = nil
 			if i := slices.IndexFunc(created, func(o *unstructured.Unstructured) bool { return n.NameOf(o) == name }); i >= 0 {
-				deletion.Message, after = deletion.Message+" and created it again", created[i]
+				deletion.Message += " and created it again"
+				after = created[i]
 				created = slices.Delete(created, i, i+1)
 			}
 			findings = append(findings, deletion)
