@@ -44,7 +44,8 @@ func findLeases(ctx context.Context, k *kubectl, filter string) ([]object, error
 		return nil, err
 	}
 	leases = slices.DeleteFunc(leases, func(lease object) bool {
-		return name != "" && name != lease.Metadata.Name || !hasHolderPod(ctx, k, lease)
+		hasOtherName := name != "" && name != lease.Metadata.Name
+		return hasOtherName || !hasHolderPod(ctx, k, lease)
 	})
 	if len(leases) == 0 {
 		return nil, errors.New("found no leader that runs in a pod. If the controller runs outside the cluster, as in the demo, " +

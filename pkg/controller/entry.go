@@ -47,7 +47,8 @@ type Entry struct {
 // Hangs reports whether the key's reconciles exceed Options.ReconcileTimeout: either the running
 // reconcile has passed its deadline, or the previous reconcile timed out.
 func (e Entry) Hangs() bool {
-	return e.State == StateProcessing && time.Now().After(e.Due) || e.Last.Type == OutcomeTimeout
+	isOverdue := e.State == StateProcessing && time.Now().After(e.Due)
+	return isOverdue || e.Last.Type == OutcomeTimeout
 }
 
 // HoldsWorker reports whether a worker is waiting for the key's reconcile.

@@ -71,6 +71,7 @@ func setUpLogging(format string, verbosity int) error {
 	}
 	switch format {
 	case "text":
+		// klog writes text by default.
 	case "json":
 		level := slog.Level(-verbosity) // in slog, a lower level is more verbose
 		handler := slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level})

@@ -97,7 +97,7 @@ func canAttach(l gatewayv1.Listener, hostname string, sameNamespace bool) bool {
 // or a wildcard such as "*.example.com".
 func matchesHostname(pattern, hostname string) bool {
 	suffix, isWildcard := strings.CutPrefix(pattern, "*")
-	return pattern == hostname || isWildcard && strings.HasSuffix(hostname, suffix)
+	return pattern == hostname || (isWildcard && strings.HasSuffix(hostname, suffix))
 }
 
 // gatewayProblem returns a State that describes why gateway is not programmed, or the zero State if

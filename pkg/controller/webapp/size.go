@@ -99,7 +99,8 @@ func (c *Controller) reconcileTooLarge(ctx context.Context, app *v1alpha1.WebApp
 	if app.DeletionTimestamp != nil {
 		// The finalizers are not cached either, because their number is unlimited.
 		live, err := client.Get(ctx, app.Name, metav1.GetOptions{})
-		if isGone := apierrors.IsNotFound(err) || err == nil && live.DeletionTimestamp == nil; isGone {
+		wasRecreated := err == nil && live.DeletionTimestamp == nil
+		if apierrors.IsNotFound(err) || wasRecreated {
 			return controller.Result{}, nil
 		}
 		if err != nil {

@@ -82,7 +82,7 @@ func (s *Server) Reject(matches func(Request) bool) {
 	defer s.mu.Unlock()
 	s.rejected = matches
 	for w := range s.watches {
-		w.silent = w.silent || matches != nil && matches(w.request)
+		w.silent = w.silent || (matches != nil && matches(w.request))
 	}
 }
 

@@ -72,8 +72,8 @@ func (r *Runner) assemblyError() error {
 // hasLostInformers reports whether a scope of the controller has ended, or whether a Factory has
 // stopped and has therefore removed its informers from the scope.
 func (r *Runner) hasLostInformers() bool {
-	return r.scope.Context().Err() != nil || len(r.scope.Informers()) < r.informersInScope ||
-		r.primarySource != nil && r.primarySource.Scope().Context().Err() != nil
+	hasLostPrimary := r.primarySource != nil && r.primarySource.Scope().Context().Err() != nil
+	return r.scope.Context().Err() != nil || len(r.scope.Informers()) < r.informersInScope || hasLostPrimary
 }
 
 // CheckSync returns an error until the caches have synced for at least one namespace. Once it has

@@ -174,16 +174,17 @@ func (s sources) fetch(ctx context.Context, names []string, out *log.Logger) {
 func findBinaries(ctx context.Context, names []string, build bool, out io.Writer) (map[string]string, error) {
 	s, err := sourcesFromEnvironment()
 	s = s.forBinaries(names)
-	switch missing := s.missing(names...); {
-	case len(missing) == 0 && s.forced == "":
-		// Ignore err. No cache directory is needed if KUBEBUILDER_ASSETS contains all binaries.
-	case err != nil:
+	isComplete := len(s.missing(names...)) == 0
+	// No cache directory is needed if KUBEBUILDER_ASSETS contains all binaries.
+	needsCache := !isComplete || s.forced != ""
+	if err != nil && needsCache {
 		return nil, err
-	case len(missing) == 0:
-	case !build:
+	}
+	if !isComplete && !build {
 		return nil, fmt.Errorf("%w: run \"go run -mod=readonly %s build %s\"", errNoBinaries,
 			"github.com/steadwatch/steadwatch/cmd/controlplane", strings.Join(names, " "))
-	default:
+	}
+	if !isComplete {
 		if s.ignoresServerAssets {
 			fmt.Fprintln(out, "KUBEBUILDER_ASSETS has only some of the Kubernetes servers, so all of them come from another source")
 		}

@@ -73,14 +73,16 @@ func (c condaForge) get(ctx context.Context, names []string, out *log.Logger) er
 	}
 	var unsupportedErr error
 	for _, name := range names {
-		switch pkg := condaPackages[name]; {
-		case pkg == "" || findInDirs(name, c.binDir(name)) != "":
-		case pkg == serverPackage && c.goos != "linux":
+		pkg := condaPackages[name]
+		if pkg == "" || findInDirs(name, c.binDir(name)) != "" {
+			continue
+		}
+		if pkg == serverPackage && c.goos != "linux" {
 			unsupportedErr = fmt.Errorf("no package %s for %s", pkg, c.goos)
-		default:
-			if err := c.install(ctx, name, out); err != nil {
-				return fmt.Errorf("install %s: %w", pkg, err)
-			}
+			continue
+		}
+		if err := c.install(ctx, name, out); err != nil {
+			return fmt.Errorf("install %s: %w", pkg, err)
 		}
 	}
 	return unsupportedErr

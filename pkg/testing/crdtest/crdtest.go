@@ -146,8 +146,10 @@ func check(file string, object runtime.Object) (findings, pruned []finding, _ er
 // findPruned returns the fields of t that s lacks. field is the path of t. Kubernetes types are
 // skipped, because generators abbreviate them, and because they grow with every release.
 func findPruned(field string, t reflect.Type, s *spec.Schema) (pruned []finding) {
+	if t == nil || s == nil || hasCustomDecoder(t) || strings.HasPrefix(t.PkgPath(), "k8s.io/") {
+		return nil
+	}
 	switch {
-	case t == nil || s == nil || hasCustomDecoder(t) || strings.HasPrefix(t.PkgPath(), "k8s.io/"):
 	case s.Items != nil:
 		return findPruned(field+"[*]", elementType(t), s.Items.Schema)
 	case s.AdditionalProperties != nil:

@@ -72,7 +72,7 @@ func (p *Proxy) watch(r *http.Request) (*http.Response, error) {
 	r.Header.Del("Accept-Encoding") // makes the transport decompress the response
 	response, err := send(r)
 	isWebSocket := err == nil && response.StatusCode == http.StatusSwitchingProtocols
-	if err != nil || response.StatusCode != http.StatusOK && !isWebSocket {
+	if err != nil || (response.StatusCode != http.StatusOK && !isWebSocket) {
 		return response, err
 	}
 

@@ -65,7 +65,7 @@ func (a *activity) isIdleFor(d time.Duration) bool {
 func (a *activity) waitFor(ctx context.Context, condition func() (bool, error)) (bool, error) {
 	for start := time.Now(); ; {
 		waited := time.Since(start)
-		isLastTry := waited > a.timeout && a.isIdleFor(a.timeout) || waited > 3*a.timeout
+		isLastTry := (waited > a.timeout && a.isIdleFor(a.timeout)) || waited > 3*a.timeout
 		if isTrue, err := condition(); isTrue || err != nil || isLastTry {
 			return isTrue, err
 		}

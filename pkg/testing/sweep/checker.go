@@ -76,7 +76,7 @@ func (c *checker) checkStep(step int, idle time.Duration) error {
 		state = c.currentState()
 		unmet = nil
 		latest = c.compareWithBaseline(step, state)
-		if len(latest.findings) > 0 || !latest.equalsBaseline && !c.activity.isIdleFor(c.scenario.Settle) {
+		if len(latest.findings) > 0 || (!latest.equalsBaseline && !c.activity.isIdleFor(c.scenario.Settle)) {
 			return false, nil
 		}
 		// Want and Gone are not checked after a skipped step, because they can depend on it.

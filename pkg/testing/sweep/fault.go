@@ -138,7 +138,8 @@ func faultsOfWrite(w writeID, isWatched, isInLastStep bool) (faults []fault) {
 	for _, f := range writeFaults {
 		// In the last step, such a fault would only duplicate another fault.
 		needsNextStep := f.end == nextStep && !f.losesResponse
-		if f.delayedWatches == writtenResource && !isWatched || needsNextStep && isInLastStep {
+		hasNoWatchToDelay := f.delayedWatches == writtenResource && !isWatched
+		if hasNoWatchToDelay || (needsNextStep && isInLastStep) {
 			continue
 		}
 		if f.delayedWatches == writtenResource {

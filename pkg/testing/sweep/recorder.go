@@ -79,12 +79,12 @@ func (r *recorder) watch(resource schema.GroupVersionResource) error {
 func (r *recorder) clientFor(resource schema.GroupVersionResource) (dynamic.ResourceInterface, metav1.ListOptions) {
 	key := objectKey{resource: resource}
 	options := metav1.ListOptions{}
-	switch {
-	case r.scope.isClusterWide:
-	case resource == namespaces:
-		options.FieldSelector = "metadata.name=" + r.scope.namespace
-	default:
-		key.namespace = r.scope.namespace
+	if !r.scope.isClusterWide {
+		if resource == namespaces {
+			options.FieldSelector = "metadata.name=" + r.scope.namespace
+		} else {
+			key.namespace = r.scope.namespace
+		}
 	}
 	return r.scope.cluster.clientFor(key), options
 }

@@ -70,8 +70,12 @@ func (s scope) checkWrite(key objectKey) error {
 // forward sends the request to next. Unless the scope is cluster-wide, it first restricts a list or
 // watch across all namespaces to s.namespace. This hides the objects of concurrent runs.
 func (s scope) forward(r *http.Request, next http.RoundTripper) (*http.Response, error) {
-	switch t, isResource := targetOf(r); {
-	case s.isClusterWide, !isResource, r.Method != http.MethodGet, t.name != "", t.namespace != "":
+	t, isResource := targetOf(r)
+	readsAllNamespaces := isResource && r.Method == http.MethodGet && t.name == "" && t.namespace == ""
+	if s.isClusterWide || !readsAllNamespaces {
+		return next.RoundTrip(r)
+	}
+	switch {
 	case t.resource == namespaces:
 		query := r.URL.Query()
 		query.Set("fieldSelector", strings.TrimPrefix(query.Get("fieldSelector")+",metadata.name="+s.namespace, ","))

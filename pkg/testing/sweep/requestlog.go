@@ -157,8 +157,10 @@ func (r requests) counts(h history) map[compare.Field]int {
 		for _, member := range w.deletedNames {
 			counts[compare.Field{Object: member, Path: compare.Deletions}]++
 		}
+		if w.stored == nil || garbage.Has(w.stored.GetUID()) {
+			continue
+		}
 		switch {
-		case w.stored == nil || garbage.Has(w.stored.GetUID()):
 		case w.verb == "create" && h.hadDeletedOwner(w.stored):
 			garbage.Insert(w.stored.GetUID())
 		case w.verb == "create":

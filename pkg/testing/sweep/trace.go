@@ -63,7 +63,8 @@ func (t *trace) add(a action) {
 	for i := range current.actions {
 		earlier := &current.actions[i]
 		isEqual := earlier.text == a.text && earlier.detail == a.detail && earlier.isFrequent == a.isFrequent
-		if isEqual && (a.isFrequent || i == len(current.actions)-1 && slices.Equal(earlier.paths, a.paths)) {
+		repeatsLatest := i == len(current.actions)-1 && slices.Equal(earlier.paths, a.paths)
+		if isEqual && (a.isFrequent || repeatsLatest) {
 			earlier.paths = slices.Compact(slices.Sorted(slices.Values(slices.Concat(earlier.paths, a.paths))))
 			earlier.count++
 			return

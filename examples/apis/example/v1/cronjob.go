@@ -86,7 +86,8 @@ func (c *CronJob) Plan(jobs []*batchv1.Job, now time.Time) (Plan, error) {
 		switch {
 		case job.Status.Succeeded+job.Status.Failed == 0: // a Job is not retried
 			plan.Status.Active++
-		case job.DeletionTimestamp != nil: // a terminating Job does not count toward the history
+		case job.DeletionTimestamp != nil:
+			continue // a terminating Job does not count toward the history
 		case kept < c.Spec.History:
 			kept++
 		default:

@@ -168,11 +168,13 @@ func newStructCompareFunc(t reflect.Type) compareFunc {
 	}
 	return func(w *walker, a, b reflect.Value) {
 		for _, field := range fields {
-			switch fieldA, fieldB := a.Field(field.index), b.Field(field.index); {
-			case isTriviallyEqual(fieldA, fieldB):
-			case field.name == "":
+			fieldA, fieldB := a.Field(field.index), b.Field(field.index)
+			if isTriviallyEqual(fieldA, fieldB) {
+				continue
+			}
+			if field.name == "" {
 				field.compare(w, fieldA, fieldB)
-			default:
+			} else {
 				w.compareAt(pathElement{name: field.name}, field.compare, fieldA, fieldB)
 			}
 		}

@@ -261,6 +261,6 @@ func (d *Detector) needsReconcile() bool {
 	case d.triggeredBy == newWork:
 		return true
 	}
-	echoesWait := d.state == delayed || d.state == probing && len(d.pendingIterations) > 0
+	echoesWait := d.state == delayed || (d.state == probing && len(d.pendingIterations) > 0)
 	return !echoesWait
 }

@@ -171,7 +171,8 @@ func (h *history) classifyEventOfWrite(o *writtenObject, w rememberedWrite, e Ev
 	// The first change is recorded even for a repeated patch. The earlier patches might have
 	// changed nothing, and no revert can be recognized without a recorded change.
 	isFirstWrite := o.lastChange == nil && precedingRevert == nil
-	if e.Time.Sub(w.SentAt) >= EchoWindow || w.isResent && precedingRevert == nil && !isFirstWrite {
+	isMereRepetition := w.isResent && precedingRevert == nil && !isFirstWrite
+	if e.Time.Sub(w.SentAt) >= EchoWindow || isMereRepetition {
 		return newWork, nil
 	}
 

@@ -76,7 +76,7 @@ func excludedPorts(p structPair) (paths []fieldpath.Path) {
 	}
 	for _, port := range p.unconfiguredItems("ports") {
 		isUnnamedServicePort := port["name"] == nil && port["port"] != nil
-		if configuredNames[port["name"]] || isUnnamedServicePort && len(configuredNames) > 0 {
+		if configuredNames[port["name"]] || (isUnnamedServicePort && len(configuredNames) > 0) {
 			paths = append(paths, p.pathToItem("ports", port))
 		}
 	}

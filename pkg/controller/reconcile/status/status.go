@@ -162,7 +162,9 @@ func FromError(err error) State {
 	if errors.As(err, &own) {
 		return own.State()
 	}
-	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() || errors.Is(err, context.DeadlineExceeded) {
+	netErr, isNetErr := errors.AsType[net.Error](err)
+	isNetTimeout := isNetErr && netErr.Timeout()
+	if isNetTimeout || errors.Is(err, context.DeadlineExceeded) {
 		return Progressing(reasonTimeout, message)
 	}
 	return Progressing(reasonError, message)

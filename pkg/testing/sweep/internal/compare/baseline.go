@@ -151,15 +151,20 @@ func (b *Baseline) Fields() []Field {
 func (b *Baseline) CompareState(step int, got FieldValues) (findings []Finding) {
 	want := b.steps[step].State
 	for _, f := range differingFields(want, got) {
-		switch {
-		case b.optional.Has(f):
-		case b.varying.Has(f) && len(got[f]) == len(want[f]):
-		case len(want[f]) == 0 && b.hasVaryingKey(f):
-		default:
+		if !b.alsoDiffersWithoutFaults(f, want[f], got[f]) {
 			findings = append(findings, Finding{Kind: Differs, Field: f, Got: got[f], Want: want[f]})
 		}
 	}
 	return findings
+}
+
+// alsoDiffersWithoutFaults reports whether the runs without faults differ in f in the same way.
+func (b *Baseline) alsoDiffersWithoutFaults(f Field, want, got []string) bool {
+	hasVaryingValue := b.varying.Has(f) && len(got) == len(want)
+	if b.optional.Has(f) || hasVaryingValue {
+		return true
+	}
+	return len(want) == 0 && b.hasVaryingKey(f)
 }
 
 // CompareCounts returns a finding for each object that was created, deleted or rolled out more

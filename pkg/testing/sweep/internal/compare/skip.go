@@ -39,7 +39,7 @@ func (b *Baseline) FilterSkippedStep(step int, findings []Finding, skipped Skipp
 	for _, f := range findings {
 		isLateRollout := f.Path == Rollouts && step == skipped.Step+1
 		isExplained := !isKnown || skipDifferences.Has(f.Field) || skipDifferences.Has(Field{Object: f.Object})
-		if isLateRollout || isExplained && !leftovers.Has(f.Field) {
+		if isLateRollout || (isExplained && !leftovers.Has(f.Field)) {
 			causedBySkip = append(causedBySkip, f.Field)
 		} else {
 			kept = append(kept, f)

@@ -93,7 +93,7 @@ func comparableValue(o *unstructured.Unstructured, l leaf) any {
 			return unquoted("<current>")
 		}
 		return unquoted("<outdated>")
-	case isText && (isSecret(o) && isBelow(l.path, ".data") || o.GetKind() == "ConfigMap" && isBelow(l.path, ".binaryData")):
+	case isText && isBase64(o, l.path):
 		// Decode the data so that it can be normalized. For example, a connection string can
 		// contain the namespace.
 		if decoded, err := base64.StdEncoding.DecodeString(text); err == nil {
@@ -132,6 +132,14 @@ func ChangedPaths(before, after *unstructured.Unstructured) (paths []string) {
 	return paths
 }
 
+// isBase64 reports whether the API server encodes the field at path in base64.
+func isBase64(o *unstructured.Unstructured, path string) bool {
+	if isSecret(o) {
+		return isBelow(path, ".data")
+	}
+	return o.GetKind() == "ConfigMap" && isBelow(path, ".binaryData")
+}
+
 // rawState returns the fields of o without normalizing them. Field.Object is empty in all keys of
 // the result.
 func rawState(o *unstructured.Unstructured) FieldValues {
@@ -150,18 +158,23 @@ func differingFields(a, b FieldValues) (fields []Field) {
 	maps.Copy(all, a)
 	maps.Copy(all, b)
 	for f := range all {
-		object := Field{Object: f.Object}
-		switch {
-		case slices.Equal(a[f], b[f]):
-		case f != object && !slices.Equal(a[object], b[object]):
-		case strings.HasSuffix(f.Path, orderSuffix) && !isReordered(a[f], b[f]):
-		case hasGainedContent(f, a, b), hasGainedContent(f, b, a):
-		default:
+		if !slices.Equal(a[f], b[f]) && !isRedundant(f, a, b) {
 			fields = append(fields, f)
 		}
 	}
 	slices.SortFunc(fields, Field.Compare)
 	return fields
+}
+
+// isRedundant reports whether the difference in f follows from the difference in another field.
+func isRedundant(f Field, a, b FieldValues) bool {
+	if object := (Field{Object: f.Object}); f != object && !slices.Equal(a[object], b[object]) {
+		return true // the whole object is missing or additional
+	}
+	if strings.HasSuffix(f.Path, orderSuffix) && !isReordered(a[f], b[f]) {
+		return true // items were only added or removed
+	}
+	return hasGainedContent(f, a, b) || hasGainedContent(f, b, a)
 }
 
 // isReordered reports whether two versions of a list contain their common items in a different
@@ -183,7 +196,8 @@ func isReordered(a, b []string) bool {
 // hasGainedContent reports whether the field f is an empty map or list in before, and has entries
 // in after.
 func hasGainedContent(f Field, before, after FieldValues) bool {
-	if len(after[f]) > 0 || !slices.Contains(before[f], emptyMap) && !slices.Contains(before[f], emptyList) {
+	wasEmpty := slices.Contains(before[f], emptyMap) || slices.Contains(before[f], emptyList)
+	if len(after[f]) > 0 || !wasEmpty {
 		return false
 	}
 	// If several objects share this name, the entries could belong to another object.

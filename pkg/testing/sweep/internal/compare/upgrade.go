@@ -24,7 +24,7 @@ func CompareUpgrade(s UpgradeSnapshot, n *Normalizer) (findings, otherChanges []
 	for _, before := range s.Before {
 		name := n.NameOf(before)
 		after := withUIDOf(before, s.After)
-		if after == nil || after.GetDeletionTimestamp() != nil && before.GetDeletionTimestamp() == nil {
+		if after == nil || (after.GetDeletionTimestamp() != nil && before.GetDeletionTimestamp() == nil) {
 			deletion := Finding{Kind: Failed, Field: Field{name, Deletions}, Message: "the upgrade deleted the object"}
 			after = nil
 			if i := slices.IndexFunc(created, func(o *unstructured.Unstructured) bool { return n.NameOf(o) == name }); i >= 0 {
