@@ -84,7 +84,9 @@ func collectFailing(samples chan<- prometheus.Metric, name string, entries []con
 		if e.Last.ConsecutiveFailures > 0 {
 			failing++
 			longest = max(longest, time.Since(e.Last.FailingSince))
-			if e.Last.Loop != nil || e.Last.Type != controller.OutcomeTerminal && e.Last.Type != controller.OutcomeBlocked {
+			// A blocked key is retried too, but only a user can fix its error.
+			needsUser := e.Last.Type == controller.OutcomeBlocked && e.Last.Loop == nil
+			if e.Last.IsRetried() && !needsUser {
 				retrying++
 			}
 		}
