@@ -105,7 +105,7 @@ func (x indexer) AddIndexers(indexers cache.Indexers) error {
 // namespaces.
 func (x indexer) LastStoreSyncResourceVersion() (oldest string) {
 	for n, i := range x.group.informers {
-		if version := i.GetIndexer().LastStoreSyncResourceVersion(); n == 0 || assume.IsOlder(version, oldest) {
+		if version := i.GetIndexer().LastStoreSyncResourceVersion(); n == 0 || assume.IsEmptyOrOlder(version, oldest) {
 			oldest = version
 		}
 	}
