@@ -53,8 +53,6 @@ func (c *cordon) setUp(s *shared.Scope, queue *controller.Queue) (manager.Contro
 	resource := corev1.SchemeGroupVersion.WithResource("nodes")
 	nodes := shared.ClusterWide[*corev1.Node](s, resource, shared.Options{
 		LabelSelector: "example.com/maintenance",
-		// Cache only what reconcile and the metrics read.
-		Fields: []string{"spec.unschedulable", "status.conditions"},
 	})
 	nodes.AddEventHandler(queue.EnqueueSelf())
 	c.lister = corelisters.NewNodeLister(nodes.GetIndexer())
