@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // Some aggregated APIs give a list the resourceVersion of its newest item.
@@ -20,7 +22,7 @@ func TestListThatIsOlderThanTheCache(t *testing.T) {
 		"the same, but etcd was restored":       {widgetList(9, a, b), 2},
 		"a restore has changed no object":       {widgetList(9, a), 2},
 	} {
-		runInBubble(t, name, func(t *testing.T) {
+		testapi.RunInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, firstThen(widgetList(9, a, b), c.later))
 			i := startWidgetInformer(t, server.config(), Options{})
 			server.send(event("DELETED", widget("b", "v", 10, validSpec)))
@@ -49,7 +51,7 @@ func TestRepeatedObjectsAreNoChanges(t *testing.T) {
 
 		advance(10 * time.Minute)
 
-		events.want("add a")
+		events.Want("add a")
 		i.wantResourceVersion("10")
 		i.wantStatusError("")
 	})

@@ -20,6 +20,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // The tests in this file inject the same faults into our informer and into client-go's informer.
@@ -55,11 +57,11 @@ func TestRecoveryFromPassingFaultsIsAsFastAsClientGo(t *testing.T) {
 
 	waited := map[string]time.Duration{}
 	for _, library := range []string{ours, clientGo} {
-		runInBubble(t, library, func(t *testing.T) {
+		testapi.RunInBubble(t, library, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			server := newFakeServer(t, always(widgetList(10)))
 			i := newInformerOf(t, library, server.config())
-			go i.RunWithContext(logToTest(t.Context(), t))
+			go i.RunWithContext(testapi.LogToTest(t.Context(), t))
 
 			for range 100 {
 				advance(3 * time.Minute) // resets the Reflector's backoff
@@ -98,14 +100,14 @@ func TestWatchErrorHandlerIsCalledAsInClientGo(t *testing.T) {
 		"watches silent":  {silence, nil},
 	} {
 		for _, library := range []string{ours, clientGo} {
-			runInBubble(t, name+"/"+library, func(t *testing.T) {
+			testapi.RunInBubble(t, name+"/"+library, func(t *testing.T) {
 				server := newFakeServer(t, always(widgetList(10)))
 				server.intercept(c.fault)
 				i := newInformerOf(t, library, server.config())
 				var calls atomic.Int32
 				err := i.SetWatchErrorHandler(func(r *cache.Reflector, err error) {
 					calls.Add(1)
-					cache.DefaultWatchErrorHandler(logToTest(t.Context(), t), r, err)
+					cache.DefaultWatchErrorHandler(testapi.LogToTest(t.Context(), t), r, err)
 					if c.want == nil || !c.want(err) {
 						t.Errorf("got a call with the error %q, want none with that", err)
 					}
@@ -113,7 +115,7 @@ func TestWatchErrorHandlerIsCalledAsInClientGo(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				go i.RunWithContext(logToTest(t.Context(), t))
+				go i.RunWithContext(testapi.LogToTest(t.Context(), t))
 
 				synctest.Wait()
 				if c.want != nil && calls.Load() == 0 {
@@ -134,15 +136,15 @@ func TestListersAndHandlersAgreeWithClientGo(t *testing.T) {
 	}
 	seen := map[string][]string{}
 	for _, library := range []string{ours, clientGo} {
-		runInBubble(t, library, func(t *testing.T) {
+		testapi.RunInBubble(t, library, func(t *testing.T) {
 			random, version, objects := rand.New(rand.NewPCG(seed, 0)), 10, map[string]string{}
 			var list atomic.Value
 			list.Store(widgetList(version))
 			server := newFakeServer(t, func(int) string { return list.Load().(string) })
-			i, events := newInformerOf(t, library, server.config()), &recorder{t: t}
+			i, events := newInformerOf(t, library, server.config()), &testapi.Recorder{T: t}
 			note := func(verb string, o any) {
 				key, _ := cache.DeletionHandlingMetaNamespaceKeyFunc(o)
-				events.record(verb + " " + key)
+				events.Record(verb + " " + key)
 			}
 			_, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
 				AddFunc:    func(o any) { note("add", o) },
@@ -152,7 +154,7 @@ func TestListersAndHandlersAgreeWithClientGo(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			go i.RunWithContext(logToTest(t.Context(), t))
+			go i.RunWithContext(testapi.LogToTest(t.Context(), t))
 
 			for range 200 {
 				synctest.Wait()
@@ -180,7 +182,7 @@ func TestListersAndHandlersAgreeWithClientGo(t *testing.T) {
 				indexed, indexErr := i.GetIndexer().IndexKeys(index, fmt.Sprint(random.IntN(10)))
 				_, found, getErr := i.GetIndexer().GetByKey("n/" + name)
 				seen[library] = append(seen[library], fmt.Sprint(addErr, indexErr, getErr, found, sorted(indexed),
-					sorted(i.GetIndexer().ListKeys()), sorted(events.take())))
+					sorted(i.GetIndexer().ListKeys()), sorted(events.Take())))
 			}
 		})
 	}

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/steadwatch/steadwatch/pkg/internal/roundtrip"
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // wantListAndWatch checks that an informer with this config syncs, and receives an event.
@@ -80,7 +81,7 @@ func TestConfigTransportIsUsed(t *testing.T) {
 
 func TestConfigCanChooseHTTP1(t *testing.T) {
 	for protocol, want := range map[string]string{"http/1.1": "HTTP/1.1", "h2": "HTTP/2.0"} {
-		runInBubble(t, protocol, func(t *testing.T) {
+		testapi.RunInBubble(t, protocol, func(t *testing.T) {
 			server := newFakeServer(t, always(widgetList(10)))
 			config := server.config()
 			config.NextProtos = []string{protocol}
@@ -119,7 +120,7 @@ func TestConfigCredentialsAreSent(t *testing.T) {
 		"exec plugin":       func(c *rest.Config) { c.ExecProvider = plugin },
 		"wrapped transport": func(c *rest.Config) { c.Wrap(addHeader) },
 	} {
-		runInBubble(t, name, func(t *testing.T) {
+		testapi.RunInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, always(widgetList(10)))
 			config := server.config()
 			configure(config)

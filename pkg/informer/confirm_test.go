@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 func (i testInformer[T]) wantConfirmed(want bool) {
@@ -54,7 +56,7 @@ func TestCacheThatIsBehindIsRelistedBeforeItIsConfirmed(t *testing.T) {
 		"deleted":       {widgetList(14), "a", notFound},
 		"etcd restored": {widgetList(6, widget("a", "u", 5, validSpec)), "a", "version 5"},
 	} {
-		runInBubble(t, name, func(t *testing.T) {
+		testapi.RunInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, firstThen(widgetList(10, a), c.live))
 			i := startWidgetInformer(t, server.config(), Options{})
 			server.send(bookmark(14)) // a watch that lost an event still advances its resourceVersion
@@ -71,7 +73,7 @@ func TestCacheThatIsBehindIsRelistedBeforeItIsConfirmed(t *testing.T) {
 
 func TestLateEventConfirmsWithoutARelist(t *testing.T) {
 	for name, version := range map[string]int{"the listed version": 11, "a newer one": 15} {
-		runInBubble(t, name, func(t *testing.T) {
+		testapi.RunInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, firstThen(
 				widgetList(10, widget("a", "u", 9, validSpec)),
 				widgetList(14, widget("a", "u", 11, validSpec)),
@@ -129,7 +131,7 @@ func TestListFromBeforeTheCallConfirmsNothing(t *testing.T) {
 
 func TestNoTimeoutWaivesAConfirmation(t *testing.T) {
 	for _, failing := range []requestKind{metadataListRequest, listRequest} {
-		runInBubble(t, "while each "+string(failing)+" fails", func(t *testing.T) {
+		testapi.RunInBubble(t, "while each "+string(failing)+" fails", func(t *testing.T) {
 			server := newFakeServer(t, firstThen(widgetList(10), widgetList(14, widget("a", "u", 11, validSpec))))
 			i := startWidgetInformer(t, server.config(), Options{})
 			server.intercept(respondWith(http.StatusServiceUnavailable, "", failing))
@@ -188,7 +190,7 @@ func TestConfirmedCacheDoesNotReplayADeletedObject(t *testing.T) {
 		server.send(event("ADDED", widget("a", "u", 11, validSpec)), event("MODIFIED", widget("a", "u", 12, validSpec)))
 		i.wantObject("a", notFound)
 		server.send(event("DELETED", widget("a", "u", 14, validSpec)), event("ADDED", widget("b", "v", 15, validSpec)))
-		events.want("add b")
+		events.Want("add b")
 	})
 }
 
@@ -205,7 +207,7 @@ func TestOwnWriteThatWasDeletedIsNotConfirmed(t *testing.T) {
 		advance(time.Second + firstBackoff)
 		i.wantConfirmed(true)
 		i.wantObject("a", notFound)
-		events.want("delete a")
+		events.Want("delete a")
 	})
 }
 
@@ -229,7 +231,7 @@ func TestConfirmationEndsTheBackoffOfAnOutage(t *testing.T) {
 		"the cache is behind": widgetList(14, widget("a", "u", 11, validSpec)),
 		"it matches":          widgetList(14),
 	} {
-		runInBubble(t, name, func(t *testing.T) {
+		testapi.RunInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, firstThen(widgetList(10), live))
 			i := startWidgetInformer(t, server.config(), Options{})
 			server.intercept(respondWith(http.StatusBadGateway, "", listRequest, watchRequest))

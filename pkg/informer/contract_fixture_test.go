@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // The setups that contract_test.go compares, in addition to ours and clientGo.
@@ -34,7 +36,7 @@ type contractFixture struct {
 
 func newContractFixture(t *testing.T, setup string) *contractFixture {
 	f := &contractFixture{t: t, server: &busyServer{fakeServer: newFakeServer(t, nil)}}
-	f.ctx, f.stop = context.WithCancel(logToTest(t.Context(), t))
+	f.ctx, f.stop = context.WithCancel(testapi.LogToTest(t.Context(), t))
 	f.server.intercept(f.serve)
 	f.server.write(change{name: "a"})
 
@@ -126,12 +128,12 @@ func (f *contractFixture) get(key string) string {
 
 // record adds an event handler, and returns a function that describes its calls in sorted order.
 func (f *contractFixture) record(resync time.Duration) (calls func() string) {
-	events := &recorder{t: f.t}
+	events := &testapi.Recorder{T: f.t}
 	note := func(verb string, item any) {
 		if tombstone, ok := item.(cache.DeletedFinalStateUnknown); ok {
 			verb, item = "tombstone", tombstone.Obj
 		}
-		events.record(verb + " " + item.(metav1.Object).GetName())
+		events.Record(verb + " " + item.(metav1.Object).GetName())
 	}
 	_, err := f.AddEventHandlerWithResyncPeriod(cache.ResourceEventHandlerDetailedFuncs{
 		AddFunc:    func(o any, isInitial bool) { note(map[bool]string{true: "initial", false: "add"}[isInitial], o) },
@@ -139,5 +141,5 @@ func (f *contractFixture) record(resync time.Duration) (calls func() string) {
 		DeleteFunc: func(o any) { note("delete", o) },
 	}, resync)
 	f.must(err)
-	return func() string { return strings.Join(sorted(events.take()), ", ") }
+	return func() string { return strings.Join(sorted(events.Take()), ", ") }
 }

@@ -21,6 +21,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // The tests in this file run the same code on client-go's SharedIndexInformer and Indexer, and on
@@ -37,7 +39,7 @@ func compareSetups(t *testing.T, want results, observe func(*contractFixture) st
 		ours:             cmp.Or(want.ours, want.clientGo),
 		oursWithWrites:   cmp.Or(want.withWrites, want.ours, want.clientGo),
 	} {
-		runInBubble(t, setup, func(t *testing.T) {
+		testapi.RunInBubble(t, setup, func(t *testing.T) {
 			if got := observe(newContractFixture(t, setup)); got != want {
 				t.Errorf("got  %s\nwant %s", got, want)
 			}

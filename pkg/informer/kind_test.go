@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 func TestConstructorsRefuseAKnownResourceOfAnotherKind(t *testing.T) {
@@ -50,7 +52,7 @@ func TestListOfAnotherKindIsNeverDelivered(t *testing.T) {
 		"the kind follows the items": `{"items": [` + widget("a", "1", 1, "{}") + `], ` + rest,
 		"an empty list":              `{"items": [], ` + rest,
 	} {
-		runInBubble(t, name, func(t *testing.T) {
+		testapi.RunInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, always(list))
 			i := newTestInformer[*corev1.ConfigMap](t, server.config(), widgets, Options{})
 			events := i.recordEvents()
@@ -59,7 +61,7 @@ func TestListOfAnotherKindIsNeverDelivered(t *testing.T) {
 			advance(time.Minute)
 
 			i.wantStatusError(want)
-			events.want()
+			events.Want()
 			if i.HasSynced() {
 				t.Error("the informer has synced, want it to wait")
 			}

@@ -14,6 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // The tests in this file run client-go's informers on a ListerWatcher, with random input.
@@ -153,14 +155,14 @@ func TestStoreOnAListerWatcherFollowsTheModel(t *testing.T) {
 		},
 	} {
 		// synctest fails the test if a goroutine is left at the end.
-		runInBubble(t, name, func(t *testing.T) {
-			w, model, deletions := newRandomWidgets(t, seed, validSpec, invalidSpec), storeModel{}, &recorder{t: t}
+		testapi.RunInBubble(t, name, func(t *testing.T) {
+			w, model, deletions := newRandomWidgets(t, seed, validSpec, invalidSpec), storeModel{}, &testapi.Recorder{T: t}
 			lw := newWidgetListerWatcher(t, w.server)
 			store, c := newConsumer(lw, cache.ResourceEventHandlerFuncs{DeleteFunc: func(o any) {
 				key, _ := cache.DeletionHandlingObjectToName(o)
-				deletions.record(key.Name)
+				deletions.Record(key.Name)
 			}})
-			ctx, stop := context.WithCancel(logToTest(t.Context(), t))
+			ctx, stop := context.WithCancel(testapi.LogToTest(t.Context(), t))
 			defer stop()
 			go c.RunWithContext(ctx)
 
@@ -172,7 +174,7 @@ func TestStoreOnAListerWatcherFollowsTheModel(t *testing.T) {
 					}
 				}
 				if deleted := model.observe(w.objects); name != "Reflector" { // a Reflector has no handlers
-					check("the deletions", sorted(deletions.take()), deleted)
+					check("the deletions", sorted(deletions.Take()), deleted)
 				}
 				check("the store", describeStore[*Widget](store), model.describe())
 				check("the resourceVersion", c.LastSyncResourceVersion(), fmt.Sprint(w.version))
@@ -197,24 +199,24 @@ func TestListerWatcherAgreesWithClientGoOnDecodableObjects(t *testing.T) {
 	seed := newSeed(t)
 	seen := map[string][]string{}
 	for _, library := range []string{ours, clientGo} {
-		runInBubble(t, library, func(t *testing.T) {
-			w, events := newRandomWidgets(t, seed, validSpec), &recorder{t: t}
+		testapi.RunInBubble(t, library, func(t *testing.T) {
+			w, events := newRandomWidgets(t, seed, validSpec), &testapi.Recorder{T: t}
 			i := newInformerOf(t, clientGo, w.server.config())
 			if library == ours {
 				i = cache.NewSharedIndexInformer(newWidgetListerWatcher(t, w.server), &Widget{}, 0, nil)
 			}
 			_, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
-				AddFunc:    func(o any) { events.record("add " + describeObject(o)) },
-				UpdateFunc: func(old, o any) { events.record("update " + describeObject(old) + " to " + describeObject(o)) },
-				DeleteFunc: func(o any) { events.record("delete " + describeObject(o)) },
+				AddFunc:    func(o any) { events.Record("add " + describeObject(o)) },
+				UpdateFunc: func(old, o any) { events.Record("update " + describeObject(old) + " to " + describeObject(o)) },
+				DeleteFunc: func(o any) { events.Record("delete " + describeObject(o)) },
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			go i.RunWithContext(logToTest(t.Context(), t))
+			go i.RunWithContext(testapi.LogToTest(t.Context(), t))
 
 			for range 400 {
-				seen[library] = append(seen[library], fmt.Sprint(sorted(events.take()), describeStore[Object](i.GetStore())))
+				seen[library] = append(seen[library], fmt.Sprint(sorted(events.Take()), describeStore[Object](i.GetStore())))
 				w.step()
 			}
 		})

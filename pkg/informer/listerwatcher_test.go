@@ -14,6 +14,8 @@ import (
 	"k8s.io/client-go/listers"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/watchlist"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 func newWidgetListerWatcher(t *testing.T, server *fakeServer) *ListerWatcher {
@@ -29,7 +31,7 @@ func TestGeneratedListerListsTheDecodableObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10, widget("bad", "u", 1, invalidSpec), widget("good", "v", 2, validSpec))))
 		i := cache.NewSharedIndexInformer(newWidgetListerWatcher(t, server), &Widget{}, 0, nil)
-		go i.RunWithContext(logToTest(t.Context(), t))
+		go i.RunWithContext(testapi.LogToTest(t.Context(), t))
 		synctest.Wait()
 
 		listed, err := listers.New[*Widget](i.GetIndexer(), widgets.GroupResource()).List(labels.Everything())
@@ -49,7 +51,7 @@ func TestListerWatcherOptsOutOfWatchList(t *testing.T) {
 func TestListerWatcherReturnsErrorsThatARetryCannotFix(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10)))
-		lw, ctx := newWidgetListerWatcher(t, server), logToTest(t.Context(), t)
+		lw, ctx := newWidgetListerWatcher(t, server), testapi.LogToTest(t.Context(), t)
 		if _, err := lw.ListWithContext(ctx, metav1.ListOptions{LabelSelector: "a=b"}); err == nil {
 			t.Error("got no error for a selector in ListOptions, want an error instead of unselected objects")
 		}
@@ -80,7 +82,7 @@ func TestTransformOfClientGoNeverGetsAnObjectTwice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		go i.RunWithContext(logToTest(t.Context(), t))
+		go i.RunWithContext(testapi.LogToTest(t.Context(), t))
 
 		server.expireWatch()
 		server.send(event("DELETED", widget("breaks", "v", 12, invalidSpec)))
@@ -102,7 +104,7 @@ func TestSkippedEventAdvancesAReflectorOfUnstructuredObjects(t *testing.T) {
 		example := &unstructured.Unstructured{}
 		example.SetGroupVersionKind(widgets.GroupVersion().WithKind("Widget"))
 		reflector := cache.NewReflector(lw, example, cache.NewStore(cache.MetaNamespaceKeyFunc), 0)
-		go reflector.RunWithContext(logToTest(t.Context(), t))
+		go reflector.RunWithContext(testapi.LogToTest(t.Context(), t))
 
 		server.send(event("ADDED", widget("a", "u", 11, validSpec)))
 
@@ -137,7 +139,7 @@ func TestRepairedObjectExistsBeforeItIsDelivered(t *testing.T) {
 // A watch without a resourceVersion starts with all existing objects.
 func TestEachWatchWithoutAVersionDeliversExistingObjects(t *testing.T) {
 	for _, version := range []string{"", "0"} {
-		runInBubble(t, "version="+version, func(t *testing.T) {
+		testapi.RunInBubble(t, "version="+version, func(t *testing.T) {
 			server := newFakeServer(t, nil)
 			lw, err := NewListerWatcher[*Widget](server.config(), widgets, ListerWatcherOptions{})
 			if err != nil {

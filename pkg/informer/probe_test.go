@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // A quiet cache whose bookmarks advance sends no probes. The tests in this file assert that probes
@@ -66,7 +68,7 @@ func TestSlowServerGetsAtMostOneProbeAMinute(t *testing.T) {
 // The timeout of a probe grows with the duration of the previous probe.
 func TestEarlierSlowProbeDoesNotDelayLeavingAServerWithoutEtcd(t *testing.T) {
 	for phase := time.Duration(0); phase < time.Minute; phase += 10 * time.Second {
-		runInBubble(t, fmt.Sprint("phase ", phase), func(t *testing.T) {
+		testapi.RunInBubble(t, fmt.Sprint("phase ", phase), func(t *testing.T) {
 			server, _ := startWithSlowProbe(t, 25*time.Second)
 			advance(10*time.Minute + phase)
 			connections := server.network.lastPort.Load()

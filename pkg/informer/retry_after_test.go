@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // throttle responds as API Priority and Fairness does, which asks for a delay of 1 to 32 seconds.
@@ -21,7 +23,7 @@ func TestRetryAfterIsHonored(t *testing.T) {
 		listRequest: 32 * time.Second, watchRequest: 32 * time.Second, probeRequest: 32 * time.Second,
 		metadataListRequest: checkInterval * 5 / 6, // a periodic check gives up until its next turn
 	} {
-		runInBubble(t, string(kind), func(t *testing.T) {
+		testapi.RunInBubble(t, string(kind), func(t *testing.T) {
 			server := newFakeServer(t, always(widgetList(10)))
 			server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
 				if kindOf(r) == kind {
@@ -82,7 +84,7 @@ func TestRetryAfterOfAServerErrorIsHonoredAndNoMore(t *testing.T) {
 		{probeRequest, probeRequest, "1", 3}, // after 60, 75 and 90 seconds
 		{probeRequest, probeRequest, "60", 1},
 	} {
-		runInBubble(t, fmt.Sprint(test.failing, " ", test.retryAfter), func(t *testing.T) {
+		testapi.RunInBubble(t, fmt.Sprint(test.failing, " ", test.retryAfter), func(t *testing.T) {
 			server := newFakeServer(t, always(widgetList(10)))
 			server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
 				if kindOf(r) == test.failing {

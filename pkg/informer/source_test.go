@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 // countTransforms is a Transform that adds an "x" to the annotation "transforms".
@@ -58,10 +60,10 @@ func TestDeletionOfUndecodableObjectHasTheLastGoodVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10)))
 		i := startWidgetInformer(t, server.config(), Options{Transform: countTransforms})
-		deletions := &recorder{t: t}
+		deletions := &testapi.Recorder{T: t}
 		i.addHandler(cache.TypedResourceEventHandlerFuncs[*Widget]{DeleteFunc: func(o cache.DeletedObject[*Widget]) {
 			last := o.OptionalObj
-			deletions.record(fmt.Sprintf("version %s, %d transform", last.ResourceVersion, len(last.Annotations["transforms"])))
+			deletions.Record(fmt.Sprintf("version %s, %d transform", last.ResourceVersion, len(last.Annotations["transforms"])))
 		}})
 
 		var burst strings.Builder
@@ -74,7 +76,7 @@ func TestDeletionOfUndecodableObjectHasTheLastGoodVersion(t *testing.T) {
 			want = append(want, fmt.Sprintf("version %d, 1 transform", version))
 		}
 		server.send(burst.String())
-		deletions.want(want...)
+		deletions.Want(want...)
 	})
 }
 
@@ -114,7 +116,7 @@ func TestStatusInPlaceOfAnEventIsNotCached(t *testing.T) {
 
 		server.send(`{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","message":"no","code":403}` + "\n")
 		i.wantResourceVersion("10")
-		events.want()
+		events.Want()
 	})
 }
 

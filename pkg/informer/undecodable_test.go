@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 func TestUndecodableObjectHoldsUpOnlyItself(t *testing.T) {
@@ -17,11 +19,11 @@ func TestUndecodableObjectHoldsUpOnlyItself(t *testing.T) {
 		events := i.recordEvents()
 		i.wantSynced()
 		i.wantObject("good", "version 9")
-		events.want("add good")
+		events.Want("add good")
 
 		server.send(event("MODIFIED", widget("bad", "b", 11, invalidSpec)), event("MODIFIED", widget("good", "g", 12, validSpec)))
 		i.wantObject("good", "version 12")
-		events.want("update good")
+		events.Want("update good")
 		server.wantRequests(watchRequest, 1)
 		i.wantStatusError("")
 
@@ -64,14 +66,14 @@ func TestGetGoesFromUndecodableStraightToFixed(t *testing.T) {
 			want:   "version 3",
 		},
 	} {
-		runInBubble(t, name, func(t *testing.T) {
+		testapi.RunInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(t, firstThen(widgetList(10, widget("a", "u", 9, validSpec)), c.relist))
 			i := newTestInformer[*Widget](t, server.config(), widgets, Options{})
-			reads := &recorder{t: t}
+			reads := &testapi.Recorder{T: t}
 			// client-go's own transform runs after the decoder, and before the store is updated.
 			err := i.sharedIndexInformer.SetTransform(func(o any) (any, error) {
 				if i.HasSynced() {
-					reads.record("before the store: " + i.describe("a"))
+					reads.Record("before the store: " + i.describe("a"))
 				}
 				return o, nil
 			})
@@ -79,15 +81,15 @@ func TestGetGoesFromUndecodableStraightToFixed(t *testing.T) {
 				t.Fatal(err)
 			}
 			i.addHandler(cache.TypedResourceEventHandlerFuncs[*Widget]{
-				UpdateFunc: func(_, _ *Widget) { reads.record("in the handler: " + i.describe("a")) },
+				UpdateFunc: func(_, _ *Widget) { reads.Record("in the handler: " + i.describe("a")) },
 			})
 			i.start()
 
 			server.send(event("MODIFIED", widget("a", "u", 11, invalidSpec)))
-			reads.want("before the store: version 9", "in the handler: undecodable version 11")
+			reads.Want("before the store: version 9", "in the handler: undecodable version 11")
 			server.send(c.frame)
 			advance(firstBackoff)
-			reads.want("before the store: undecodable version 11", "in the handler: "+c.want)
+			reads.Want("before the store: undecodable version 11", "in the handler: "+c.want)
 			if got := i.Status().Undecodable; len(got) > 0 {
 				t.Errorf("got the undecodable objects %v in the status, want none", got)
 			}
@@ -100,10 +102,10 @@ func TestRelistReportsDeletionOfUndecodableObject(t *testing.T) {
 		server := newFakeServer(t, firstThen(widgetList(10, widget("a", "u", 9, invalidSpec)), widgetList(20)))
 		i := startWidgetInformer(t, server.config(), Options{NotifyUndecodable: true})
 		events := i.recordEvents()
-		events.want("add a")
+		events.Want("add a")
 
 		server.expireWatch()
-		events.want("delete a")
+		events.Want("delete a")
 		i.wantObject("a", notFound)
 	})
 }
@@ -112,29 +114,29 @@ func TestLastGoodVersionDoesNotPassToARecreatedObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer(t, always(widgetList(10, widget("a", "u1", 9, validSpec))))
 		i := startWidgetInformer(t, server.config(), Options{})
-		events := &recorder{t: t}
+		events := &testapi.Recorder{T: t}
 		i.addHandler(cache.TypedResourceEventHandlerFuncs[*Widget]{
-			AddFunc:    func(o *Widget) { events.record("add " + string(o.UID)) },
-			UpdateFunc: func(_, o *Widget) { events.record("update " + string(o.UID)) },
-			DeleteFunc: func(o cache.DeletedObject[*Widget]) { events.record("delete " + string(o.OptionalObj.UID)) },
+			AddFunc:    func(o *Widget) { events.Record("add " + string(o.UID)) },
+			UpdateFunc: func(_, o *Widget) { events.Record("update " + string(o.UID)) },
+			DeleteFunc: func(o cache.DeletedObject[*Widget]) { events.Record("delete " + string(o.OptionalObj.UID)) },
 		})
-		events.want("add u1")
+		events.Want("add u1")
 
 		server.send(event("MODIFIED", widget("a", "u1", 11, invalidSpec)))
-		events.want("update u1")
+		events.Want("update u1")
 		server.send(event("DELETED", widget("a", "u1", 12, invalidSpec)))
-		events.want("delete u1")
+		events.Want("delete u1")
 
 		server.send(event("ADDED", widget("a", "u2", 13, invalidSpec)))
-		events.want()
+		events.Want()
 		server.send(event("MODIFIED", widget("a", "u2", 14, validSpec)))
-		events.want("add u2")
+		events.Want("add u2")
 		server.send(event("MODIFIED", widget("a", "u2", 15, invalidSpec)))
-		events.want("update u2")
+		events.Want("update u2")
 
 		server.send(event("ADDED", widget("a", "u3", 17, invalidSpec))) // the deletion of u2 was lost
-		events.want("delete u2")
+		events.Want("delete u2")
 		server.send(event("MODIFIED", widget("a", "u3", 18, validSpec)))
-		events.want("add u3")
+		events.Want("add u3")
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
 func TestActivateConfirmsOnlyStartedCachesAndOnlyOnce(t *testing.T) {
@@ -16,7 +17,7 @@ func TestActivateConfirmsOnlyStartedCachesAndOnlyOnce(t *testing.T) {
 		"elected before Start": {wantLists: 1},
 		"elected after Start":  {wasStandby: true, wantLists: 2},
 	} {
-		runInBubble(t, name, func(t *testing.T) {
+		testapi.RunInBubble(t, name, func(t *testing.T) {
 			server := newFakeServer(widgetList(10, widget("a", "u", 9)))
 			leader := &fakeLeader{}
 			leader.Store(!test.wasStandby)
@@ -26,13 +27,13 @@ func TestActivateConfirmsOnlyStartedCachesAndOnlyOnce(t *testing.T) {
 			if test.wasStandby && widgets.Scope().Activate() { // must not use up the confirmation
 				t.Error("Activate returns true in a standby, want false")
 			}
-			f.Start(logToTest(t.Context(), t))
+			f.Start(testapi.LogToTest(t.Context(), t))
 			synctest.Wait()
 			leader.Store(true)
 
 			for call := range 2 {
 				widgets.Scope().Activate()
-				f.Start(logToTest(t.Context(), t))
+				f.Start(testapi.LogToTest(t.Context(), t))
 				time.Sleep(time.Second)
 
 				if got := server.lists.Load(); got != test.wantLists {
@@ -42,7 +43,7 @@ func TestActivateConfirmsOnlyStartedCachesAndOnlyOnce(t *testing.T) {
 					t.Errorf("after call %d: got the SyncError %q, want none", call+1, err)
 				}
 			}
-			events.want("a initial=true")
+			events.Want("a initial=true")
 		})
 	}
 }

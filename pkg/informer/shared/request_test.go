@@ -29,7 +29,7 @@ func TestInformerThatIsRequestedDuringAWriteHasItsResult(t *testing.T) {
 			}
 			return server.RoundTrip(sent)
 		})), FactoryOptions{})
-		f.Start(logToTest(t.Context(), t))
+		f.Start(testapi.LogToTest(t.Context(), t))
 
 		created := testapi.ConfigMap("prod", "new")
 		_, err := coreclient.NewForConfigOrDie(f.ClientConfig()).ConfigMaps("prod").Create(t.Context(), created, metav1.CreateOptions{})

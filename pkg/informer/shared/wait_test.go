@@ -28,7 +28,7 @@ func TestInvalidRequestNeverCountsAsSynced(t *testing.T) {
 	for want, o := range map[string]Options{
 		"dta": {Fields: []string{"dta"}}, "LabelSelector": {LabelSelector: "a: b"}, "FieldSelector": {FieldSelector: "a: b"},
 	} {
-		runInBubble(t, want, func(t *testing.T) {
+		testapi.RunInBubble(t, want, func(t *testing.T) {
 			f := NewFactory(testapi.Config(testapi.NewServer()), FactoryOptions{Leader: &fakeLeader{}})
 			scope := f.NewScope(t.Context())
 			Namespaced[*corev1.ConfigMap](scope, configMapResource, Options{})
@@ -73,7 +73,7 @@ func testConfirmsOtherCluster(t *testing.T, leader *fakeLeader, eastLeader Leade
 
 func TestWaitForCacheSyncSaysWhyItHasEnded(t *testing.T) {
 	for ending, want := range map[string]string{"wait": "configmaps has not synced", "scope": "has stopped", "factory": "has stopped"} {
-		runInBubble(t, ending, func(t *testing.T) {
+		testapi.RunInBubble(t, ending, func(t *testing.T) {
 			soon, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			contexts := map[string]context.Context{"wait": t.Context(), "scope": t.Context(), "factory": t.Context()}
@@ -104,7 +104,7 @@ func TestWaitWithoutALeaderListsOnce(t *testing.T) {
 		f := NewFactory(server.config(), FactoryOptions{})
 		widgets, _ := requestWidgets(t, f)
 		scope := widgets.Scope()
-		f.Start(logToTest(t.Context(), t))
+		f.Start(testapi.LogToTest(t.Context(), t))
 
 		testapi.CheckError(t, "the wait", scope.WaitForCacheSync(t.Context()), "")
 
@@ -120,7 +120,7 @@ func TestWaitOfOneScopeDoesNotBreakTheListersOfAnother(t *testing.T) {
 		server.Put(t, "configmaps", testapi.ConfigMap("prod", "web"))
 		f := NewFactory(testapi.Config(server), FactoryOptions{})
 		running := Namespaced[*corev1.ConfigMap](f.NewScope(t.Context()), configMapResource, Options{})
-		f.Start(logToTest(t.Context(), t))
+		f.Start(testapi.LogToTest(t.Context(), t))
 		testapi.Advance(time.Second)
 		server.Hang(func(r testapi.Request) bool { return r.Resource == "configmaps" && !r.IsWatch })
 		scope := f.NewScope(t.Context())
@@ -143,7 +143,7 @@ func TestWaitWithoutALeaderLeavesTheConfirmationToTheRunner(t *testing.T) {
 		f := NewFactory(testapi.Config(server), FactoryOptions{})
 		scope := f.NewScope(t.Context())
 		configMaps := Namespaced[*corev1.ConfigMap](scope, configMapResource, Options{})
-		f.Start(logToTest(t.Context(), t))
+		f.Start(testapi.LogToTest(t.Context(), t))
 		testapi.CheckError(t, "the first wait", scope.WaitForCacheSync(t.Context()), "")
 		server.Put(t, "configmaps", testapi.ConfigMap("prod", "by-the-previous-leader"))
 
@@ -157,7 +157,7 @@ func TestWaitWithoutALeaderLeavesTheConfirmationToTheRunner(t *testing.T) {
 
 func TestWaitForCacheSyncNamesAMissingStart(t *testing.T) {
 	for name, leader := range map[string]Leader{"without an election": nil, "in a standby": &fakeLeader{}} {
-		runInBubble(t, name, func(t *testing.T) {
+		testapi.RunInBubble(t, name, func(t *testing.T) {
 			scope := NewFactory(testapi.Config(testapi.NewServer()), FactoryOptions{Leader: leader}).NewScope(t.Context())
 			Namespaced[*corev1.ConfigMap](scope, configMapResource, Options{})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
