@@ -20,7 +20,9 @@ func TestWriteBeforeRun(t *testing.T) {
 	namespace, config := cp.Namespace(t), cp.Config()
 	options := manager.NewOptions(name, new(flag.FlagSet))
 	options.Config, options.LeaderElectionNamespace = config, namespace
-	options.HealthAddress, options.MetricsAddress, options.DebugAddress = "", "", ""
+	options.HealthAddress = ""
+	options.MetricsAddress = ""
+	options.DebugAddress = ""
 	m, err := manager.New(options)
 	must(t, err)
 	write := func(config *rest.Config) error {

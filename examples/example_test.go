@@ -17,7 +17,12 @@ import (
 // This example adds a custom metric, a readiness check and a background task to a manager.
 func Example_extend() {
 	// The config is empty, because this example sends no requests.
-	m, err := manager.New(&manager.Options{Name: name, Config: &rest.Config{}, DisableLeaderElection: true, DisableCanary: true})
+	m, err := manager.New(&manager.Options{
+		Name:                  name,
+		Config:                &rest.Config{},
+		DisableLeaderElection: true,
+		DisableCanary:         true,
+	})
 	if err != nil {
 		panic(err)
 	}

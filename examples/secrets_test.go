@@ -59,7 +59,10 @@ func readCertificate(ctx context.Context, kube kubernetes.Interface, namespace, 
 // newSecret returns a Secret as "kubectl apply" creates it, with a copy of its data in an annotation.
 func newSecret(name, certificate string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: certificate}},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:        name,
+			Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: certificate},
+		},
 		StringData: map[string]string{corev1.TLSCertKey: certificate},
 	}
 }

@@ -4,7 +4,12 @@ import "testing"
 
 func TestStatusIsDescribedByTheMessageOfReady(t *testing.T) {
 	for want, ready := range map[string]condition{
-		"Ready: all is well":                {Type: "Ready", Status: "True", Message: "all is well", ObservedGeneration: 2},
+		"Ready: all is well": {
+			Type:               "Ready",
+			Status:             "True",
+			Message:            "all is well",
+			ObservedGeneration: 2,
+		},
 		"not Ready: no image?[2J":           {Type: "Ready", Status: "False", Message: "no image\x1b[2J"},
 		"not Ready: Starting":               {Type: "Ready", Status: "Unknown", Reason: "Starting"},
 		"its status has no Ready condition": {Type: "Degraded", Status: "True"},

@@ -22,7 +22,9 @@ func TestInvalidInputLeavesNothingBehind(t *testing.T) {
 		"DIRECTORY": {"Shop", "web_shop", "shop-", "kube", "missing/shop"},
 	} {
 		for _, value := range values {
-			p, parent, dir := shop, t.TempDir(), "shop"
+			p := shop
+			parent := t.TempDir()
+			dir := "shop"
 			fields := map[string]*string{
 				"-module": &p.Module, "-group": &p.Group, "-kind": &p.Kind, "-plural": &p.Plural,
 				"-version": &p.Version, "DIRECTORY": &dir,

@@ -40,7 +40,9 @@ const (
 // error. The command's working directory is also its TMPDIR.
 func command(t *testing.T, scenario string) (*exec.Cmd, *strings.Builder) {
 	cmd, stderr := exec.Command(os.Args[0], "scenario.yaml"), &strings.Builder{}
-	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = t.TempDir(), stderr, controlplane.ChildAttributes()
+	cmd.Dir = t.TempDir()
+	cmd.Stderr = stderr
+	cmd.SysProcAttr = controlplane.ChildAttributes()
 	cmd.Env = append(os.Environ(), "RUN_SWEEP=true", "TMPDIR="+cmd.Dir, "CLOUD_TOKEN=secret")
 	if err := os.WriteFile(filepath.Join(cmd.Dir, "scenario.yaml"), []byte(scenario), 0o600); err != nil {
 		t.Fatal(err)

@@ -129,7 +129,11 @@ func start(t *testing.T) *fixture {
 	port, err := controlplane.FreePort()
 	f.must(err)
 	options := &manager.Options{
-		Name: "composition", Config: config, MetricsAddress: "127.0.0.1:" + port, DisableLeaderElection: true, DisableCanary: true,
+		Name:                  "composition",
+		Config:                config,
+		MetricsAddress:        "127.0.0.1:" + port,
+		DisableLeaderElection: true,
+		DisableCanary:         true,
 	}
 	f.metricsURL = "http://" + options.MetricsAddress + "/metrics"
 	result := make(chan error)
@@ -165,7 +169,8 @@ func (f *fixture) waitForReady(name, reason, message string) {
 		}
 		got := meta.FindStatusCondition(decoded.Status.Conditions, "Ready")
 		if got == nil || got.ObservedGeneration != d.GetGeneration() || got.Reason != reason || !strings.Contains(got.Message, message) {
-			return fmt.Errorf("got %v, want generation %d, the reason %s and %q in the message", got, d.GetGeneration(), reason, message)
+			return fmt.Errorf("got %v, want generation %d, the reason %s and %q in the message",
+				got, d.GetGeneration(), reason, message)
 		}
 		return nil
 	})

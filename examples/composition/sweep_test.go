@@ -29,16 +29,29 @@ func TestSweepComposition(t *testing.T) {
 	}
 	sweep.Test(t, sweep.Scenario{
 		Controller: func(ctx context.Context, config *rest.Config) error {
-			return run(ctx, &manager.Options{Name: "composition", Config: config, DisableLeaderElection: true, DisableCanary: true})
+			return run(ctx, &manager.Options{
+				Name:                  "composition",
+				Config:                config,
+				DisableLeaderElection: true,
+				DisableCanary:         true,
+			})
 		},
 		ControlPlane: cp,
 		CRDs:         []string{"crd.yaml"},
 		ClusterWide:  true,
 		Steps: []sweep.Step{
 			{Apply: definition, NoFaults: true},
-			{Apply: website + "{a: one}}}", Want: "{apiVersion: v1, kind: ConfigMap, metadata: {name: blog-a}}", NoFaults: true},
+			{
+				Apply:    website + "{a: one}}}",
+				Want:     "{apiVersion: v1, kind: ConfigMap, metadata: {name: blog-a}}",
+				NoFaults: true,
+			},
 			{Apply: website + "{b: two}}}", Gone: "{apiVersion: v1, kind: ConfigMap, metadata: {name: blog-a}}"},
-			{Apply: website + "{a: one}}}", Gone: "{apiVersion: v1, kind: ConfigMap, metadata: {name: blog-b}}", NoFaults: true},
+			{
+				Apply:    website + "{a: one}}}",
+				Gone:     "{apiVersion: v1, kind: ConfigMap, metadata: {name: blog-b}}",
+				NoFaults: true,
+			},
 		},
 	})
 }

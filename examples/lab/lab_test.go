@@ -40,10 +40,14 @@ func TestPage(t *testing.T) {
 		name := fmt.Sprint("exercise-", i+1)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l, program, only := &lab{control: shared, bin: t.TempDir(), namespace: name}, plain, 0
+			l := &lab{control: shared, bin: t.TempDir(), namespace: name}
+			program := plain
+			only := 0
 			if i+1 >= firstHardenedPart {
 				// byhand-hardened watches all namespaces, so it needs a control plane of its own.
-				l.control, program, only = controlplane.ForTest(t, controlPlaneConfig()), hardened, i+1
+				l.control = controlplane.ForTest(t, controlPlaneConfig())
+				program = hardened
+				only = i + 1
 			}
 			build(t, l.bin, program, e.edits)
 			got := runLab(t, l, only, e.output)
@@ -66,7 +70,8 @@ func exercises(t *testing.T, page string) (all []exercise) {
 	for _, section := range strings.Split(page, "\n### Exercise ")[1:] {
 		diffs, outputs := blocks(section, "diff"), blocks(section, "text")
 		if len(diffs) != 1 || len(outputs) != 1 {
-			t.Fatalf("got %d blocks of diff and %d of text, want one of each in exercise %s", len(diffs), len(outputs), section)
+			t.Fatalf("got %d blocks of diff and %d of text, want one of each in exercise %s",
+				len(diffs), len(outputs), section)
 		}
 		e := exercise{output: normalize(outputs[0])}
 		for hunk := range strings.SplitSeq(diffs[0], "@@\n") {

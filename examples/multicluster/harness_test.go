@@ -42,7 +42,11 @@ func start(t *testing.T) *harness {
 	h := &harness{T: t, plane: plane, kube: kubernetes.NewForConfigOrDie(plane.Config())}
 	h.must(plane.Apply(t.Context(), []byte("{apiVersion: v1, kind: Namespace, metadata: {name: fleet}}")))
 	var err error
-	h.manager, err = manager.New(&manager.Options{Name: "multicluster", Config: plane.Config(), LeaderElectionNamespace: fleetNamespace})
+	h.manager, err = manager.New(&manager.Options{
+		Name:                    "multicluster",
+		Config:                  plane.Config(),
+		LeaderElectionNamespace: fleetNamespace,
+	})
 	h.must(err)
 	result := make(chan error)
 	go func() { result <- run(t.Context(), h.manager) }()
@@ -143,7 +147,9 @@ func (c cluster) staleSeries(value int) string {
 // endpoint must name that cluster within the two minutes that poll.Eventually allows.
 func testOutage(t *testing.T, takeDown func(*faultproxy.Proxy) (bringUp func() error)) {
 	h := start(t)
-	east, west, north := h.join("east"), h.join("west"), h.join("north")
+	east := h.join("east")
+	west := h.join("west")
+	north := h.join("north")
 	// change sets more ConfigMaps than a controller has workers, which would all hang if the clusters shared them.
 	change := func(value string) values {
 		all := values{}
@@ -177,7 +183,8 @@ func testOutage(t *testing.T, takeDown func(*faultproxy.Proxy) (bringUp func() e
 		}
 		return contains(h.explain("configmaps", "a"), "in cluster west is stale")
 	})
-	t.Logf("the metric and explain named the cluster after %s:\n%s", time.Since(down).Round(time.Millisecond), h.explain("configmaps", "a"))
+	t.Logf("the metric and explain named the cluster after %s:\n%s",
+		time.Since(down).Round(time.Millisecond), h.explain("configmaps", "a"))
 	othersConverge()
 	h.waitForValues(before, west)
 	h.must(contains(get(h.manager.HealthHandler(), "/readyz"), "ok"))

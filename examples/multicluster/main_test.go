@@ -109,7 +109,11 @@ users: [{name: u, user: {%s}}]`, cluster, user)
 		{"nothing", "", "missing"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			m, err := manager.New(&manager.Options{Name: "test", Config: &rest.Config{}, LeaderElectionNamespace: fleetNamespace})
+			m, err := manager.New(&manager.Options{
+				Name:                    "test",
+				Config:                  &rest.Config{},
+				LeaderElectionNamespace: fleetNamespace,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -260,23 +260,51 @@ func TestCommonLabelsSchema(t *testing.T) {
 	}
 	const reserved, badKey = "reserved for the controller", "must be a valid label key"
 	cases := map[string]schemaCase{
-		"usual":           {reason: "these are valid labels", spec: labels(`"team":"a","example.com/Cost_center":""`)},
-		"at the limits":   {reason: "the rules must fit CEL's budget", spec: longest(64)},
-		"too many":        {reason: "the controller caches them", spec: longest(65), wantRejection: "at most 64"},
-		"key with space":  {reason: "no child can have it", spec: labels(`"a b":"a"`), wantRejection: badKey},
-		"empty key":       {reason: "no child can have it", spec: labels(`"":"a"`), wantRejection: badKey},
-		"long key":        {reason: "no child can have it", spec: labels(`"` + strings.Repeat("a", 64) + `":"a"`), wantRejection: badKey},
-		"value with @":    {reason: "no child can have it", spec: labels(`"owner":"a@b"`), wantRejection: "spec.commonLabels.owner"},
-		"long value":      {reason: "no child can have it", spec: labels(`"a":"` + strings.Repeat("a", 64) + `"`), wantRejection: "63"},
-		"number":          {reason: "it breaks the string", spec: labels(`"a":1`), wantRejection: "spec.commonLabels.a"},
-		"shard":           {reason: "it would hide the child", spec: labels(`"steadwatch.tejo.dev/shard":"a"`), wantRejection: reserved},
-		"a label of ours": {reason: "it would be ignored", spec: labels(`"app.kubernetes.io/managed-by":"a"`), wantRejection: reserved},
+		"usual":          {reason: "these are valid labels", spec: labels(`"team":"a","example.com/Cost_center":""`)},
+		"at the limits":  {reason: "the rules must fit CEL's budget", spec: longest(64)},
+		"too many":       {reason: "the controller caches them", spec: longest(65), wantRejection: "at most 64"},
+		"key with space": {reason: "no child can have it", spec: labels(`"a b":"a"`), wantRejection: badKey},
+		"empty key":      {reason: "no child can have it", spec: labels(`"":"a"`), wantRejection: badKey},
+		"long key": {
+			reason:        "no child can have it",
+			spec:          labels(`"` + strings.Repeat("a", 64) + `":"a"`),
+			wantRejection: badKey,
+		},
+		"value with @": {
+			reason:        "no child can have it",
+			spec:          labels(`"owner":"a@b"`),
+			wantRejection: "spec.commonLabels.owner",
+		},
+		"long value": {
+			reason:        "no child can have it",
+			spec:          labels(`"a":"` + strings.Repeat("a", 64) + `"`),
+			wantRejection: "63",
+		},
+		"number": {
+			reason:        "it breaks the string",
+			spec:          labels(`"a":1`),
+			wantRejection: "spec.commonLabels.a",
+		},
+		"shard": {
+			reason:        "it would hide the child",
+			spec:          labels(`"steadwatch.tejo.dev/shard":"a"`),
+			wantRejection: reserved,
+		},
+		"a label of ours": {
+			reason:        "it would be ignored",
+			spec:          labels(`"app.kubernetes.io/managed-by":"a"`),
+			wantRejection: reserved,
+		},
 	}
 	t.Run("ApplicationRoute", func(t *testing.T) {
 		runSchemaCases[networking.ApplicationRoute](t, networking.SchemeGroupVersion.WithKind("ApplicationRoute"), minimalRouteSpec, cases)
 	})
 	for _, key := range []string{"platform.tejo.dev/webapp", "app.kubernetes.io/name"} {
-		cases[key] = schemaCase{reason: "it would be ignored", spec: labels(`"` + key + `":"a"`), wantRejection: reserved}
+		cases[key] = schemaCase{
+			reason:        "it would be ignored",
+			spec:          labels(`"` + key + `":"a"`),
+			wantRejection: reserved,
+		}
 	}
 	t.Run("WebApp", func(t *testing.T) {
 		runSchemaCases[platform.WebApp](t, platform.SchemeGroupVersion.WithKind("WebApp"), `"image":"web"`, cases)
@@ -290,15 +318,38 @@ func TestHTTPRouteSchema(t *testing.T) {
 	const reserved = "reserved for the controller"
 	kind := networking.SchemeGroupVersion.WithKind("ApplicationRoute")
 	runSchemaCases[networking.ApplicationRoute](t, kind, minimalRouteSpec, map[string]schemaCase{
-		"external-dns":   {reason: "the field exists for this", spec: annotations(`"external-dns.alpha.kubernetes.io/ttl":"60"`)},
-		"empty":          {reason: "the sum of no sizes is 0", spec: annotations(``)},
-		"at the limit":   {reason: "the bound is included", spec: ofSize(65536)},
-		"too large":      {reason: "the controller caches them", spec: ofSize(65537), wantRejection: "65536 characters in total"},
-		"number":         {reason: "it breaks the string", spec: annotations(`"a":1`), wantRejection: "spec.httpRoute.annotations.a"},
-		"reserved":       {reason: "it could hide a change", spec: annotations(`"steadwatch.tejo.dev/a":"a"`), wantRejection: reserved},
-		"label":          {reason: "this is a valid label", spec: labels(`"team":"a"`)},
-		"shard":          {reason: "it would hide the child", spec: labels(`"steadwatch.tejo.dev/shard":"a"`), wantRejection: reserved},
-		"key with space": {reason: "no child can have it", spec: labels(`"a b":"a"`), wantRejection: "must be a valid label key"},
+		"external-dns": {
+			reason: "the field exists for this",
+			spec:   annotations(`"external-dns.alpha.kubernetes.io/ttl":"60"`),
+		},
+		"empty":        {reason: "the sum of no sizes is 0", spec: annotations(``)},
+		"at the limit": {reason: "the bound is included", spec: ofSize(65536)},
+		"too large": {
+			reason:        "the controller caches them",
+			spec:          ofSize(65537),
+			wantRejection: "65536 characters in total",
+		},
+		"number": {
+			reason:        "it breaks the string",
+			spec:          annotations(`"a":1`),
+			wantRejection: "spec.httpRoute.annotations.a",
+		},
+		"reserved": {
+			reason:        "it could hide a change",
+			spec:          annotations(`"steadwatch.tejo.dev/a":"a"`),
+			wantRejection: reserved,
+		},
+		"label": {reason: "this is a valid label", spec: labels(`"team":"a"`)},
+		"shard": {
+			reason:        "it would hide the child",
+			spec:          labels(`"steadwatch.tejo.dev/shard":"a"`),
+			wantRejection: reserved,
+		},
+		"key with space": {
+			reason:        "no child can have it",
+			spec:          labels(`"a b":"a"`),
+			wantRejection: "must be a valid label key",
+		},
 	})
 }
 
@@ -331,7 +382,8 @@ func runSchemaCases[T any](t *testing.T, kind schema.GroupVersionKind, minimalSp
 			switch {
 			case test.wantRejection != "":
 				if err == nil || !strings.Contains(string(response), test.wantRejection) {
-					t.Errorf("got error %v and response %s, want a rejection with %q: %s", err, response, test.wantRejection, test.reason)
+					t.Errorf("got error %v and response %s, want a rejection with %q: %s",
+						err, response, test.wantRejection, test.reason)
 				}
 			case err != nil:
 				t.Errorf("got error %v and response %s, want the object admitted: %s", err, response, test.reason)

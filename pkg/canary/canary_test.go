@@ -64,7 +64,12 @@ func TestCheckFailsOnlyWhenAWatchThatWorkedHasMissedWritesForFiveMinutes(t *test
 		}{
 			{name: "no write was ever observed", duration: 10 * time.Minute, wantHealthy: true, wantMissed: 11},
 			{name: "the watch starts to work", delivering: true, duration: 10 * time.Minute, wantHealthy: true},
-			{name: "the first missed write is 4.5 minutes old", duration: 5 * time.Minute, wantHealthy: true, wantMissed: 5},
+			{
+				name:        "the first missed write is 4.5 minutes old",
+				duration:    5 * time.Minute,
+				wantHealthy: true,
+				wantMissed:  5,
+			},
 			{name: "it is 5.5 minutes old", duration: time.Minute, wantHealthy: false, wantMissed: 1},
 			{name: "the watch works again", delivering: true, duration: time.Minute, wantHealthy: true},
 		}

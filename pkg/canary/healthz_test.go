@@ -65,9 +65,21 @@ func TestHealthzRespondsLikeKubernetes(t *testing.T) {
 		wantCode int
 		wantBody string
 	}{
-		{"healthy", "/healthz", []Check{passing}, 200, "ok"},
-		{"verbose", "/healthz?verbose", []Check{passing}, 200, "[+]ping ok\nhealthz check passed\n"},
-		{"unhealthy", "/readyz", []Check{passing, failing}, 503, "[+]ping ok\n[-]watches failed: no event\nreadyz check failed\n"},
+		{name: "healthy", url: "/healthz", checks: []Check{passing}, wantCode: 200, wantBody: "ok"},
+		{
+			name:     "verbose",
+			url:      "/healthz?verbose",
+			checks:   []Check{passing},
+			wantCode: 200,
+			wantBody: "[+]ping ok\nhealthz check passed\n",
+		},
+		{
+			name:     "unhealthy",
+			url:      "/readyz",
+			checks:   []Check{passing, failing},
+			wantCode: 503,
+			wantBody: "[+]ping ok\n[-]watches failed: no event\nreadyz check failed\n",
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -76,7 +88,8 @@ func TestHealthzRespondsLikeKubernetes(t *testing.T) {
 			Healthz(test.checks...).ServeHTTP(response, httptest.NewRequest(http.MethodGet, test.url, nil))
 
 			if response.Code != test.wantCode || response.Body.String() != test.wantBody {
-				t.Errorf("got status %d and %q, want %d and %q", response.Code, response.Body, test.wantCode, test.wantBody)
+				t.Errorf("got status %d and %q, want %d and %q",
+					response.Code, response.Body, test.wantCode, test.wantBody)
 			}
 		})
 	}

@@ -82,15 +82,55 @@ func TestRetryAfterLengthensTheBackoff(t *testing.T) {
 		wantState KeyState
 		wantDelay time.Duration
 	}{
-		{"longer than the backoff and its cap", RetryAfter(errDown, time.Hour), StateDelayed, time.Hour},
-		{"shorter than the backoff", RetryAfter(errDown, time.Second), StateDelayed, backoff},
-		{"negative", RetryAfter(errDown, -time.Hour), StateDelayed, backoff},
-		{"wrapped", fmt.Errorf("bill: %w", RetryAfter(errDown, time.Minute)), StateDelayed, time.Minute},
-		{"joined", errors.Join(errDown, RetryAfter(errDown, time.Minute), RetryAfter(errDown, time.Hour)), StateDelayed, time.Hour},
-		{"in an Aggregate", utilerrors.NewAggregate([]error{errDown, RetryAfter(errDown, time.Hour)}), StateDelayed, time.Hour},
-		{"nested", RetryAfter(RetryAfter(errDown, time.Hour), time.Minute), StateDelayed, time.Hour},
-		{"suggested by the API server", fmt.Errorf("evict: %w", apierrors.NewTooManyRequests("", 60)), StateDelayed, time.Minute},
-		{"within a terminal error", TerminalError(RetryAfter(errDown, time.Minute)), StateIdle, 0},
+		{
+			name:      "longer than the backoff and its cap",
+			err:       RetryAfter(errDown, time.Hour),
+			wantState: StateDelayed,
+			wantDelay: time.Hour,
+		},
+		{
+			name:      "shorter than the backoff",
+			err:       RetryAfter(errDown, time.Second),
+			wantState: StateDelayed,
+			wantDelay: backoff,
+		},
+		{name: "negative", err: RetryAfter(errDown, -time.Hour), wantState: StateDelayed, wantDelay: backoff},
+		{
+			name:      "wrapped",
+			err:       fmt.Errorf("bill: %w", RetryAfter(errDown, time.Minute)),
+			wantState: StateDelayed,
+			wantDelay: time.Minute,
+		},
+		{
+			name:      "joined",
+			err:       errors.Join(errDown, RetryAfter(errDown, time.Minute), RetryAfter(errDown, time.Hour)),
+			wantState: StateDelayed,
+			wantDelay: time.Hour,
+		},
+		{
+			name:      "in an Aggregate",
+			err:       utilerrors.NewAggregate([]error{errDown, RetryAfter(errDown, time.Hour)}),
+			wantState: StateDelayed,
+			wantDelay: time.Hour,
+		},
+		{
+			name:      "nested",
+			err:       RetryAfter(RetryAfter(errDown, time.Hour), time.Minute),
+			wantState: StateDelayed,
+			wantDelay: time.Hour,
+		},
+		{
+			name:      "suggested by the API server",
+			err:       fmt.Errorf("evict: %w", apierrors.NewTooManyRequests("", 60)),
+			wantState: StateDelayed,
+			wantDelay: time.Minute,
+		},
+		{
+			name:      "within a terminal error",
+			err:       TerminalError(RetryAfter(errDown, time.Minute)),
+			wantState: StateIdle,
+			wantDelay: 0,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -102,7 +142,8 @@ func TestRetryAfterLengthensTheBackoff(t *testing.T) {
 				q.ProcessNextItem(t.Context(), returning(test.err))
 
 				if e := q.Entries()[0]; e.State != test.wantState || e.Last.ConsecutiveFailures != 1 {
-					t.Fatalf("got state %s and %d failures, want %s and 1", e.State, e.Last.ConsecutiveFailures, test.wantState)
+					t.Fatalf("got state %s and %d failures, want %s and 1",
+						e.State, e.Last.ConsecutiveFailures, test.wantState)
 				}
 				if test.wantState == StateDelayed {
 					start := time.Now()

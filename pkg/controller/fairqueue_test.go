@@ -131,9 +131,27 @@ func TestHangingKeysLeaveWorkersToOthers(t *testing.T) {
 		hangingNamespace  string
 		healthyNamespaces int
 	}{
-		{"to another namespace", PriorityLow, PriorityLow, "hanging", 1},
-		{"to many other namespaces", PriorityLow, PriorityLow, "hanging", 20},
-		{"to a higher priority", PriorityLow, PriorityNormal, "0", 1},
+		{
+			name:              "to another namespace",
+			hanging:           PriorityLow,
+			healthy:           PriorityLow,
+			hangingNamespace:  "hanging",
+			healthyNamespaces: 1,
+		},
+		{
+			name:              "to many other namespaces",
+			hanging:           PriorityLow,
+			healthy:           PriorityLow,
+			hangingNamespace:  "hanging",
+			healthyNamespaces: 20,
+		},
+		{
+			name:              "to a higher priority",
+			hanging:           PriorityLow,
+			healthy:           PriorityNormal,
+			hangingNamespace:  "0",
+			healthyNamespaces: 1,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -221,13 +239,16 @@ func TestWhoIsNextAfterKeysHaveHung(t *testing.T) {
 		},
 		{
 			name:    "a namespace pays for the time in which it has held up another",
-			hanging: []keys{{"a", PriorityLow, 4}}, waiting: []keys{{"b", PriorityLow, 100}}, later: []keys{{"a", PriorityLow, 100}},
-			want: map[string]int{"b": 20},
+			hanging: []keys{{"a", PriorityLow, 4}},
+			waiting: []keys{{"b", PriorityLow, 100}},
+			later:   []keys{{"a", PriorityLow, 100}},
+			want:    map[string]int{"b": 20},
 		},
 		{
 			name:    "a namespace does not pay while nobody waits",
-			hanging: []keys{{"a", PriorityLow, 5}, {"b", PriorityLow, 1}}, later: []keys{{"a", PriorityLow, 100}, {"c", PriorityLow, 100}},
-			want: map[string]int{"a": 10, "c": 10},
+			hanging: []keys{{"a", PriorityLow, 5}, {"b", PriorityLow, 1}},
+			later:   []keys{{"a", PriorityLow, 100}, {"c", PriorityLow, 100}},
+			want:    map[string]int{"a": 10, "c": 10},
 		},
 	}
 	for _, test := range tests {
@@ -299,7 +320,8 @@ func TestNewNamespaceGetsNoCreditForWhatOthersHaveLeft(t *testing.T) {
 		advance(time.Minute)
 
 		if old.Load() < 200 || fresh.Load() < 200 {
-			t.Errorf("got %d reconciles of the old namespace and %d of the new one, want about 210 of each", old.Load(), fresh.Load())
+			t.Errorf("got %d reconciles of the old namespace and %d of the new one, want about 210 of each",
+				old.Load(), fresh.Load())
 		}
 	})
 }
@@ -356,9 +378,14 @@ func TestNewObjectPollsAheadOfPeriodicKeys(t *testing.T) {
 		added       Priority // the priority with which the periodic keys are added
 		period, age time.Duration
 	}{
-		{"during a restart", PriorityLow, 10 * time.Minute, time.Second},
-		{"while the workers cannot keep up", PriorityLow, 10 * time.Second, 10 * time.Minute},
-		{"after the periodic keys were new themselves", PriorityHigh, 10 * time.Second, 10 * time.Minute},
+		{name: "during a restart", added: PriorityLow, period: 10 * time.Minute, age: time.Second},
+		{name: "while the workers cannot keep up", added: PriorityLow, period: 10 * time.Second, age: 10 * time.Minute},
+		{
+			name:   "after the periodic keys were new themselves",
+			added:  PriorityHigh,
+			period: 10 * time.Second,
+			age:    10 * time.Minute,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -399,7 +426,9 @@ func checkAgainstFIFO(t *testing.T, scenario func(*testing.T, contender) time.Du
 		synctest.Test(t, func(t *testing.T) { took = scenario(t, start) })
 		return took
 	}
-	ours, ownLoop, fifo := measure(withRun), measure(withOwnLoop), measure(withFIFO)
+	ours := measure(withRun)
+	ownLoop := measure(withOwnLoop)
+	fifo := measure(withFIFO)
 	t.Logf("Run %v, own loop %v, FIFO %v", ours, ownLoop, fifo)
 	if want := fifo * 11 / 10; max(ours, ownLoop) > want {
 		t.Errorf("took %v with Run and %v with an own loop, want at most %v", ours, ownLoop, want)

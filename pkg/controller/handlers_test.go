@@ -90,12 +90,12 @@ func TestInitialListPutsObjectsFirstThatChangedWhileNoControllerRan(t *testing.T
 		isDeleted bool
 		want      string
 	}{
-		{"unchanged", fields{"observedGeneration": int64(2)}, false, "web Low"},
-		{"edited", fields{"observedGeneration": int64(1)}, false, "web High"},
-		{"unchanged according to Ready", ready(2), false, "web Low"},
-		{"edited according to Ready", ready(1), false, "web High"},
-		{"deleted", nil, true, "web High"},
-		{"without a status", nil, false, "web Low"},
+		{name: "unchanged", status: fields{"observedGeneration": int64(2)}, want: "web Low"},
+		{name: "edited", status: fields{"observedGeneration": int64(1)}, want: "web High"},
+		{name: "unchanged according to Ready", status: ready(2), want: "web Low"},
+		{name: "edited according to Ready", status: ready(1), want: "web High"},
+		{name: "deleted", isDeleted: true, want: "web High"},
+		{name: "without a status", want: "web Low"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			own, other := newQueue(t, Options{}), newQueue(t, Options{})
@@ -165,17 +165,72 @@ func TestIgnoreStatusUpdatesDoesNotRelyOnTheGeneration(t *testing.T) {
 		before, after metav1.Object
 		want          string
 	}{
-		{"data of a ConfigMap", &corev1.ConfigMap{}, &corev1.ConfigMap{Data: map[string]string{"a": "b"}}, reconciled},
-		{"spec of a Service", &corev1.Service{}, &corev1.Service{Spec: external}, reconciled},
-		{"spec and status, as after a relist", &corev1.Service{}, &corev1.Service{Spec: external, Status: balanced}, reconciled},
-		{"status of a Service", &corev1.Service{Spec: external}, &corev1.Service{Spec: external, Status: balanced}, ignored},
-		{"a field that a Transform drops", &corev1.Service{Status: balanced}, &corev1.Service{Status: balanced}, reconciled},
-		{"only metadata is cached", &metav1.PartialObjectMetadata{}, &metav1.PartialObjectMetadata{}, reconciled},
-		{"it has become undecodable", &corev1.Service{Spec: external, Status: balanced}, &corev1.Service{}, reconciled},
-		{"an unexported field", &private{}, &private{Status: "new", spec: "new"}, reconciled},
-		{"unstructured data", untyped(fields{"data": "old"}), untyped(fields{"data": "new"}), reconciled},
-		{"unstructured data and status", untyped(fields{}), untyped(fields{"data": "new", "status": "new"}), reconciled},
-		{"unstructured status", untyped(fields{"spec": "old"}), untyped(fields{"spec": "old", "status": "new"}), ignored},
+		{
+			name:   "data of a ConfigMap",
+			before: &corev1.ConfigMap{},
+			after:  &corev1.ConfigMap{Data: map[string]string{"a": "b"}},
+			want:   reconciled,
+		},
+		{
+			name:   "spec of a Service",
+			before: &corev1.Service{},
+			after:  &corev1.Service{Spec: external},
+			want:   reconciled,
+		},
+		{
+			name:   "spec and status, as after a relist",
+			before: &corev1.Service{},
+			after:  &corev1.Service{Spec: external, Status: balanced},
+			want:   reconciled,
+		},
+		{
+			name:   "status of a Service",
+			before: &corev1.Service{Spec: external},
+			after:  &corev1.Service{Spec: external, Status: balanced},
+			want:   ignored,
+		},
+		{
+			name:   "a field that a Transform drops",
+			before: &corev1.Service{Status: balanced},
+			after:  &corev1.Service{Status: balanced},
+			want:   reconciled,
+		},
+		{
+			name:   "only metadata is cached",
+			before: &metav1.PartialObjectMetadata{},
+			after:  &metav1.PartialObjectMetadata{},
+			want:   reconciled,
+		},
+		{
+			name:   "it has become undecodable",
+			before: &corev1.Service{Spec: external, Status: balanced},
+			after:  &corev1.Service{},
+			want:   reconciled,
+		},
+		{
+			name:   "an unexported field",
+			before: &private{},
+			after:  &private{Status: "new", spec: "new"},
+			want:   reconciled,
+		},
+		{
+			name:   "unstructured data",
+			before: untyped(fields{"data": "old"}),
+			after:  untyped(fields{"data": "new"}),
+			want:   reconciled,
+		},
+		{
+			name:   "unstructured data and status",
+			before: untyped(fields{}),
+			after:  untyped(fields{"data": "new", "status": "new"}),
+			want:   reconciled,
+		},
+		{
+			name:   "unstructured status",
+			before: untyped(fields{"spec": "old"}),
+			after:  untyped(fields{"spec": "old", "status": "new"}),
+			want:   ignored,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -38,7 +38,10 @@ func TestWhichFailuresAreLoggedAsErrors(t *testing.T) {
 		"another object is missing":     {results: []error{apierrors.NewNotFound(services, "db")}, wantErrors: 1},
 		"a namespace is deleted":        {results: append(times(20, terminating), errors.Join(terminating, deleted))},
 		"an error during that deletion": {results: []error{errors.Join(terminating, errDown)}, wantErrors: 1},
-		"another Forbidden":             {results: []error{apierrors.NewForbidden(services, "web", errDown)}, wantErrors: 1},
+		"another Forbidden": {
+			results:    []error{apierrors.NewForbidden(services, "web", errDown)},
+			wantErrors: 1,
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			q := newQueue(t, Options{})

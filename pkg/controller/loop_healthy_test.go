@@ -31,7 +31,9 @@ func (s stepper) run(t *testing.T, o Options) (took time.Duration, wasSuspected 
 	synctest.Test(t, func(t *testing.T) {
 		var suspected atomic.Bool
 		o.OnReconcile = func(o Outcome) { suspected.CompareAndSwap(false, o.Loop != nil) }
-		c, q, finished := newCluster(t), newQueue(t, o), make(chan struct{}, s.keys)
+		c := newCluster(t)
+		q := newQueue(t, o)
+		finished := make(chan struct{}, s.keys)
 		c.setLag(s.lag)
 		c.watch(q.EnqueueMapped(ownerByName))
 		run(t, q, func(ctx context.Context, key cache.ObjectName) (Result, error) {
@@ -195,7 +197,8 @@ func TestDelayDoesNotKeepALoopAlive(t *testing.T) {
 			advance(time.Minute)
 
 			if got := k.during(time.Hour); len(got) > 0 {
-				t.Errorf("with a lag of %v: got %d reconciles in an hour, want none, as without detection", lag, len(got))
+				t.Errorf("with a lag of %v: got %d reconciles in an hour, want none, as without detection",
+					lag, len(got))
 			}
 		})
 	}
@@ -236,13 +239,16 @@ func TestPatchWithoutEffectBesideSteadyEdits(t *testing.T) {
 	for _, period := range []time.Duration{10, 50, 100, 500} {
 		for _, takes := range []time.Duration{0, 5, 15, 45, 95, 195, 495, 995} {
 			for _, lag := range []time.Duration{0, 1, 20, 50, 100, 300} {
-				period, takes, lag := period*time.Millisecond, takes*time.Millisecond, lag*time.Millisecond
+				period := period * time.Millisecond
+				takes := takes * time.Millisecond
+				lag := lag * time.Millisecond
 				timings++
 				if isSuspected(period, takes, lag, (*cluster).write) {
 					suspected++
 				}
 				if isSuspected(period, takes, lag, (*cluster).ensure) {
-					t.Errorf("period %v, reconcile %v, lag %v: got a suspicion although the patch is skipped", period, takes, lag)
+					t.Errorf("period %v, reconcile %v, lag %v: got a suspicion although the patch is skipped",
+						period, takes, lag)
 				}
 			}
 		}
@@ -376,7 +382,8 @@ func TestBusyKeyIsNeitherSlowedNorReported(t *testing.T) {
 					}
 					for n, o := range k.outcomes {
 						if o.Type != OutcomeSuccess || o.Loop != nil || o.QueueDuration > 0 {
-							t.Fatalf("reconcile %d: got %q (%s) after %v, want a success at once", n, o.Type, o.Reason, o.QueueDuration)
+							t.Fatalf("reconcile %d: got %q (%s) after %v, want a success at once",
+								n, o.Type, o.Reason, o.QueueDuration)
 						}
 					}
 				})

@@ -75,7 +75,11 @@ type healthyObject struct {
 }
 
 func newHealthyObject(name string, random *rand.Rand) healthyObject {
-	o := healthyObject{name: name, takes: time.Duration(random.IntN(20)) * time.Millisecond, isCached: random.IntN(2) == 0}
+	o := healthyObject{
+		name:     name,
+		takes:    time.Duration(random.IntN(20)) * time.Millisecond,
+		isCached: random.IntN(2) == 0,
+	}
 	if random.IntN(2) == 0 {
 		o.steps = 1 + random.IntN(15)
 	}
@@ -91,7 +95,9 @@ func (o healthyObject) reconcile(ctx context.Context, c *cluster, slowdown time.
 	if o.isCached {
 		read = c.getCached
 	}
-	spec, progress, copied := read(o.name, "spec"), read(o.name, "progress"), read(o.name+".child", "spec")
+	spec := read(o.name, "spec")
+	progress := read(o.name, "progress")
+	copied := read(o.name+".child", "spec")
 	time.Sleep(o.takes + slowdown)
 
 	if copied != spec {
@@ -206,10 +212,14 @@ func runRandomLoops(t *testing.T, seed uint64) {
 		fights
 		behaviors
 	)
-	random, c, names := rand.New(rand.NewPCG(seed, 0)), newCluster(t), manyChildren(4)
+	random := rand.New(rand.NewPCG(seed, 0))
+	c := newCluster(t)
+	names := manyChildren(4)
 	var mu sync.Mutex
 	// unserved holds the time of each key's oldest event since its last reconcile.
-	behavior, unserved, loops := map[string]int{}, map[string]time.Time{}, 0
+	behavior := map[string]int{}
+	unserved := map[string]time.Time{}
+	loops := 0
 	behaviorOf := func(name string) int {
 		mu.Lock()
 		defer mu.Unlock()

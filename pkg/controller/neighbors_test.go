@@ -203,7 +203,8 @@ func testWaitsBesideSlowNeighbors(t *testing.T, count uint64) {
 	for s := *seed; s < *seed+count; s++ {
 		h := randomHealthyLoad(s)
 		if got := h.excessiveWaits(t, randomNeighbors(s, "other"), s); len(got) > 0 {
-			t.Errorf("seed %d, a healthy namespace: got the mean waits %q, want at most three times client-go's plus 30 s", s, got)
+			t.Errorf("seed %d, a healthy namespace: got the mean waits %q, want at most three times client-go's plus 30 s",
+				s, got)
 		}
 		if got := h.excessiveWaits(t, randomNeighbors(s, h.namespaces[0]), s); len(got) > 0 {
 			t.Logf("seed %d, a namespace with slow keys: %q", s, got)
@@ -226,7 +227,8 @@ func TestPollsOfALargeNamespaceBesideManySmallOnes(t *testing.T) {
 		}
 
 		if got := h.excessiveWaits(t, neighbors.objects, *seed); len(got) > 0 {
-			t.Errorf("beside 100 %s namespaces: got the mean waits %q, want at most three times client-go's plus 30 s", name, got)
+			t.Errorf("beside 100 %s namespaces: got the mean waits %q, want at most three times client-go's plus 30 s",
+				name, got)
 		}
 	}
 }
@@ -235,7 +237,11 @@ func TestNoKeyWaitsBesideAnIdleWorker(t *testing.T) {
 	for _, namespaces := range [][]string{{"shop", "shop", "shop"}, {"a", "b", "c", "d"}} {
 		var hung []object
 		for n, namespace := range namespaces {
-			hung = append(hung, object{key: key(namespace, strconv.Itoa(n)), takes: DefaultReconcileTimeout, err: errDown})
+			hung = append(hung, object{
+				key:   key(namespace, strconv.Itoa(n)),
+				takes: DefaultReconcileTimeout,
+				err:   errDown,
+			})
 		}
 
 		idle := healthyLoad{namespaces: []string{"shop"}}

@@ -149,7 +149,8 @@ func TestRetriesRecoverBesideABacklog(t *testing.T) {
 
 		t.Log("the recovery took", got)
 		if got > 2*time.Minute {
-			t.Errorf("the recovery took %v, want at most 2m: the backoff, and 2.5s of work on 2/258 of five workers", got)
+			t.Errorf("the recovery took %v, want at most 2m: the backoff, and 2.5s of work on 2/258 of five workers",
+				got)
 		}
 	})
 }

@@ -139,7 +139,9 @@ func TestRandomCallsHaveTheSameEffectAsInClientGo(t *testing.T) { testRandomCall
 func testRandomCalls(t *testing.T, seeds uint64) {
 	for n := range seeds {
 		synctest.Test(t, func(t *testing.T) {
-			random, isFIFO, isOneFlow := rand.New(rand.NewPCG(*seed+n, 0)), n%3 == 0, n%3 == 1
+			random := rand.New(rand.NewPCG(*seed+n, 0))
+			isFIFO := n%3 == 0
+			isOneFlow := n%3 == 1
 			var o Options
 			if isFIFO {
 				o.Order = workqueue.DefaultQueue[cache.ObjectName]()

@@ -132,7 +132,8 @@ func TestDelayStaysWithinBoundsAfterManyFailures(t *testing.T) {
 	limiter := NewCappedRateLimiter[string](DefaultBaseDelay, DefaultMaxDelay)
 	for failure := range 2000 { // enough to overflow both an int64 and a float64 by doubling
 		if got := limiter.When("web"); got <= 0 || got > DefaultMaxDelay {
-			t.Fatalf("got a delay of %s after failure %d, want more than 0 and at most %s", got, failure+1, DefaultMaxDelay)
+			t.Fatalf("got a delay of %s after failure %d, want more than 0 and at most %s",
+				got, failure+1, DefaultMaxDelay)
 		}
 	}
 }

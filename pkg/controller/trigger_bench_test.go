@@ -30,10 +30,13 @@ func podThatBecomesUnready(b *testing.B) (before, after runtime.Object) {
 		b.Fatal(err)
 	}
 	unready, now := pod.DeepCopy(), metav1.NewTime(pod.CreationTimestamp.Add(time.Hour))
-	pod.ResourceVersion, unready.ResourceVersion, unready.ManagedFields[1].Time = "1", "2", &now
+	pod.ResourceVersion = "1"
+	unready.ResourceVersion = "2"
+	unready.ManagedFields[1].Time = &now
 	unready.Status.ContainerStatuses[0].Ready = false
 	for _, n := range []int{2, 3} {
-		unready.Status.Conditions[n].Status, unready.Status.Conditions[n].LastTransitionTime = corev1.ConditionFalse, now
+		unready.Status.Conditions[n].Status = corev1.ConditionFalse
+		unready.Status.Conditions[n].LastTransitionTime = now
 	}
 	return &pod, unready
 }
@@ -46,7 +49,10 @@ func sliceWithAnUnreadyEndpoint(endpoints int) (before, after runtime.Object) {
 		TypeMeta: metav1.TypeMeta{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice"},
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: "prod", Name: "payments-x2k9p", UID: uid, ResourceVersion: "1", Generation: 1,
-			Labels:          map[string]string{discoveryv1.LabelServiceName: "payments", discoveryv1.LabelManagedBy: "controller"},
+			Labels: map[string]string{
+				discoveryv1.LabelServiceName: "payments",
+				discoveryv1.LabelManagedBy:   "controller",
+			},
 			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Service", Name: "payments", UID: uid}},
 			ManagedFields:   []metav1.ManagedFieldsEntry{{Manager: "kube-controller-manager", Time: new(metav1.Now())}},
 		},
@@ -57,9 +63,14 @@ func sliceWithAnUnreadyEndpoint(endpoints int) (before, after runtime.Object) {
 		slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{
 			Addresses:  []string{fmt.Sprint("10.244.1.", n)},
 			Conditions: discoveryv1.EndpointConditions{Ready: new(true), Serving: new(true), Terminating: new(false)},
-			TargetRef:  &corev1.ObjectReference{Kind: "Pod", Namespace: "prod", Name: fmt.Sprint("payments-", n), UID: types.UID(uid)},
-			NodeName:   new(fmt.Sprint("worker-", n)),
-			Zone:       new("zone-a"),
+			TargetRef: &corev1.ObjectReference{
+				Kind:      "Pod",
+				Namespace: "prod",
+				Name:      fmt.Sprint("payments-", n),
+				UID:       types.UID(uid),
+			},
+			NodeName: new(fmt.Sprint("worker-", n)),
+			Zone:     new("zone-a"),
 		})
 	}
 	changed := slice.DeepCopy()

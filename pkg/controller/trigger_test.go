@@ -140,7 +140,8 @@ func TestEachReconcileUnderLoadHasAnEventAsItsTrigger(t *testing.T) {
 	var informers sync.WaitGroup
 	for range 2 {
 		informers.Go(func() {
-			for h, before, after := q.EnqueueSelf(), versionOfWeb(1), versionOfWeb(2); reconciles.Load() < 3000; runtime.Gosched() {
+			h := q.EnqueueSelf()
+			for before, after := versionOfWeb(1), versionOfWeb(2); reconciles.Load() < 3000; runtime.Gosched() {
 				h.OnUpdate(before, after)
 			}
 		})

@@ -19,7 +19,7 @@ func (l load) bound(f flow) time.Duration {
 	namespaces, hung := sets.New[string](), sets.New[string]()
 	for _, g := range l.groups {
 		// An edit raises the priority of a key, and a retry or a requeue lowers it.
-		if g.priority == f.priority || g.isEdited || g.priority > f.priority && (g.then == fails || g.then == isPeriodic) {
+		if g.priority == f.priority || g.isEdited || (g.priority > f.priority && (g.then == fails || g.then == isPeriodic)) {
 			namespaces.Insert(g.namespace)
 		}
 		if g.takes == hangs && g.namespace != f.namespace && g.namespace != "" {
@@ -154,9 +154,15 @@ func TestBoundHoldsWhenNamespacesArriveWithBursts(t *testing.T) {
 		takes              time.Duration
 		namespaces, atOnce int
 	}{
-		{"default options", Options{}, 600 * time.Millisecond, 200, 2},
-		{"no limit for namespaces", Options{WorkersPerNamespace: 5}, time.Second, 20, 1},
-		{"16 workers", Options{Workers: 16}, 600 * time.Millisecond, 40, 2},
+		{name: "default options", options: Options{}, takes: 600 * time.Millisecond, namespaces: 200, atOnce: 2},
+		{
+			name:       "no limit for namespaces",
+			options:    Options{WorkersPerNamespace: 5},
+			takes:      time.Second,
+			namespaces: 20,
+			atOnce:     1,
+		},
+		{name: "16 workers", options: Options{Workers: 16}, takes: 600 * time.Millisecond, namespaces: 40, atOnce: 2},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			o := withDefaults(test.options)
@@ -221,14 +227,23 @@ func hungAndBusyLoad(seed uint64) load {
 	l := load{options: withDefaults(Options{}), duration: DefaultReconcileTimeout + 5*time.Minute}
 	for _, priority := range random.Perm(3)[random.IntN(3):] {
 		l.groups = append(l.groups, group{
-			namespace: "hung", priority: Priority(priority), count: pick(random, 1, 2, 4, 10, 10),
-			at: soon(), interval: pick(random, 0, 0, upTo(time.Second)), takes: hangs, then: pick(random, fails, isAddedAgain),
+			namespace: "hung",
+			priority:  Priority(priority),
+			count:     pick(random, 1, 2, 4, 10, 10),
+			at:        soon(),
+			interval:  pick(random, 0, 0, upTo(time.Second)),
+			takes:     hangs,
+			then:      pick(random, fails, isAddedAgain),
 		})
 	}
 	for _, priority := range random.Perm(3)[pick(random, 0, 0, 1, 2):] {
 		l.groups = append(l.groups, group{
-			namespace: "busy", priority: Priority(priority), count: 10,
-			at: soon(), takes: 2*time.Second - pick(random, 0, upTo(300*time.Millisecond), upTo(1900*time.Millisecond)), then: isAddedAgain,
+			namespace: "busy",
+			priority:  Priority(priority),
+			count:     10,
+			at:        soon(),
+			takes:     2*time.Second - pick(random, 0, upTo(300*time.Millisecond), upTo(1900*time.Millisecond)),
+			then:      isAddedAgain,
 		})
 	}
 	for _, priority := range []Priority{PriorityNormal, PriorityHigh} {
@@ -274,13 +289,32 @@ func TestLoadsThatCanStarveKeys(t *testing.T) {
 		return groups
 	}
 	hung := func(count int, priority Priority) group {
-		return group{namespace: "hung", priority: priority, count: count, interval: 130 * time.Millisecond, takes: hangs, then: fails}
+		return group{
+			namespace: "hung",
+			priority:  priority,
+			count:     count,
+			interval:  130 * time.Millisecond,
+			takes:     hangs,
+			then:      fails,
+		}
 	}
 	backlog := func(namespace string, priority Priority) group {
-		return group{namespace: namespace, priority: priority, count: 4000, at: 2 * time.Second, takes: 1100 * time.Millisecond}
+		return group{
+			namespace: namespace,
+			priority:  priority,
+			count:     4000,
+			at:        2 * time.Second,
+			takes:     1100 * time.Millisecond,
+		}
 	}
 	every10s := func(priority Priority) group {
-		return group{priority: priority, count: 200, at: 10 * time.Second, interval: 10 * time.Second, takes: 10 * time.Millisecond}
+		return group{
+			priority: priority,
+			count:    200,
+			at:       10 * time.Second,
+			interval: 10 * time.Second,
+			takes:    10 * time.Millisecond,
+		}
 	}
 	resync := group{priority: PriorityLow, count: 100, at: time.Hour, takes: 100 * time.Millisecond}
 
@@ -291,47 +325,75 @@ func TestLoadsThatCanStarveKeys(t *testing.T) {
 		observed group // the keys of the quiet namespace
 		want     time.Duration
 	}{
-		{"one worker, and five namespaces that fail slowly", 1, failingIn(5), resync, 2 * time.Minute},
-		{"two workers, and ten namespaces that fail slowly", 2, failingIn(10), resync, 2 * time.Minute},
 		{
-			"edits beside a hung initial list", 5,
-			[]group{hung(10, PriorityLow), backlog("busy", PriorityNormal)}, every10s(PriorityHigh), 5 * time.Second,
+			name:     "one worker, and five namespaces that fail slowly",
+			workers:  1,
+			others:   failingIn(5),
+			observed: resync,
+			want:     2 * time.Minute,
 		},
 		{
-			"edits beside hung edits", 5,
-			[]group{hung(10, PriorityHigh), backlog("busy", PriorityNormal)}, every10s(PriorityHigh), 5 * time.Second,
+			name:     "two workers, and ten namespaces that fail slowly",
+			workers:  2,
+			others:   failingIn(10),
+			observed: resync,
+			want:     2 * time.Minute,
 		},
 		{
-			"Normal keys beside one hung key and many edits", 5,
-			[]group{hung(1, PriorityLow), backlog("busy", PriorityHigh)}, every10s(PriorityNormal), 5 * time.Second,
+			name:     "edits beside a hung initial list",
+			workers:  5,
+			others:   []group{hung(10, PriorityLow), backlog("busy", PriorityNormal)},
+			observed: every10s(PriorityHigh),
+			want:     5 * time.Second,
 		},
 		{
-			"Low keys beside edits that begin after half an hour", 1,
-			[]group{
+			name:     "edits beside hung edits",
+			workers:  5,
+			others:   []group{hung(10, PriorityHigh), backlog("busy", PriorityNormal)},
+			observed: every10s(PriorityHigh),
+			want:     5 * time.Second,
+		},
+		{
+			name:     "Normal keys beside one hung key and many edits",
+			workers:  5,
+			others:   []group{hung(1, PriorityLow), backlog("busy", PriorityHigh)},
+			observed: every10s(PriorityNormal),
+			want:     5 * time.Second,
+		},
+		{
+			name:    "Low keys beside edits that begin after half an hour",
+			workers: 1,
+			others: []group{
 				backlog("busy", PriorityLow), backlog("busy", PriorityNormal),
 				{namespace: "edited", priority: PriorityHigh, count: 4000, at: 30 * time.Minute, takes: time.Second},
 			},
-			group{priority: PriorityLow, count: 100, interval: time.Minute, takes: 10 * time.Millisecond}, time.Minute,
+			observed: group{priority: PriorityLow, count: 100, interval: time.Minute, takes: 10 * time.Millisecond},
+			want:     time.Minute,
 		},
 		{
 			// The flow of the failing key is deleted during each backoff. Each namespace should still get half of the time.
-			"requeues beside one key that fails after a minute", 1,
-			[]group{{namespace: "failing", priority: PriorityRequeue, count: 1, takes: time.Minute, then: fails}},
-			group{priority: PriorityRequeue, count: 100, takes: time.Second}, 4 * time.Minute,
+			name: "requeues beside one key that fails after a minute", workers: 1,
+			others:   []group{{namespace: "failing", priority: PriorityRequeue, count: 1, takes: time.Minute, then: fails}},
+			observed: group{priority: PriorityRequeue, count: 100, takes: time.Second}, want: 4 * time.Minute,
 		},
 		{
 			// Each edit moves the only Normal key of the namespace to High, which deletes its flow.
-			"Normal keys beside a namespace whose keys are edited while they wait", 1,
-			[]group{{
+			name:    "Normal keys beside a namespace whose keys are edited while they wait",
+			workers: 1,
+			others: []group{{
 				namespace: "edited", priority: PriorityNormal, isEdited: true,
 				count: 10_000, interval: 701 * time.Millisecond, takes: 2 * time.Second,
 			}},
-			group{priority: PriorityNormal, count: 3, at: time.Minute, takes: 10 * time.Millisecond}, time.Minute,
+			observed: group{priority: PriorityNormal, count: 3, at: time.Minute, takes: 10 * time.Millisecond},
+			want:     time.Minute,
 		},
 		{
 			// Low gets more than its share on the last worker, so it never has a turn when the quiet namespace frees a worker.
-			"a Low key of a namespace whose edits keep it at its limit", 5,
-			[]group{backlog(quiet, PriorityHigh), backlog("busy", PriorityLow)}, every10s(PriorityLow), 5 * time.Second,
+			name:     "a Low key of a namespace whose edits keep it at its limit",
+			workers:  5,
+			others:   []group{backlog(quiet, PriorityHigh), backlog("busy", PriorityLow)},
+			observed: every10s(PriorityLow),
+			want:     5 * time.Second,
 		},
 	}
 	for _, test := range tests {

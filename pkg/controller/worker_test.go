@@ -29,7 +29,10 @@ func countResults(q *Queue, key cache.ObjectName, result OutcomeType) (count int
 
 func TestPanicAndTimeoutAffectOnlyTheirKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		hanging, panicking, slow, healthy := key("a", "hanging"), key("a", "panicking"), key("a", "slow"), key("a", "healthy")
+		hanging := key("a", "hanging")
+		panicking := key("a", "panicking")
+		slow := key("a", "slow")
+		healthy := key("a", "healthy")
 		q := NewQueue("test", Options{Workers: 1, ReconcileTimeout: time.Second})
 		for _, k := range []cache.ObjectName{hanging, panicking, slow, healthy} {
 			q.Add(k)

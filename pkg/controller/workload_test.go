@@ -124,11 +124,26 @@ func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
 		namespace string
 		slow      object
 	}{
-		{"10 time out after 30s", 10, "a", object{takes: 30 * time.Second, err: errDown}},
-		{"10 time out after 30s in another namespace", 10, "b", object{takes: 30 * time.Second, err: errDown}},
-		{"50 time out after 10s", 50, "a", object{takes: 10 * time.Second, err: errDown}},
-		{"200 fail after 800ms", 200, "a", object{takes: 800 * time.Millisecond, err: errDown}},
-		{"20 succeed after 10s and requeue in another namespace", 20, "b", object{takes: 10 * time.Second, period: 10 * time.Second}},
+		{name: "10 time out after 30s", count: 10, namespace: "a", slow: object{takes: 30 * time.Second, err: errDown}},
+		{
+			name:      "10 time out after 30s in another namespace",
+			count:     10,
+			namespace: "b",
+			slow:      object{takes: 30 * time.Second, err: errDown},
+		},
+		{name: "50 time out after 10s", count: 50, namespace: "a", slow: object{takes: 10 * time.Second, err: errDown}},
+		{
+			name:      "200 fail after 800ms",
+			count:     200,
+			namespace: "a",
+			slow:      object{takes: 800 * time.Millisecond, err: errDown},
+		},
+		{
+			name:      "20 succeed after 10s and requeue in another namespace",
+			count:     20,
+			namespace: "b",
+			slow:      object{takes: 10 * time.Second, period: 10 * time.Second},
+		},
 	}
 	for _, test := range tests {
 		for _, workers := range []int{1, 2, 3, 4, 8} {
@@ -159,7 +174,8 @@ func TestSlowKeysHoldUpNeitherARestartNorAnEdit(t *testing.T) {
 						slowReconciles = 2 // Low can have a turn between two edits
 					}
 					if got, want := slices.Max(edits), time.Duration(slowReconciles)*test.slow.takes+10*editTakes; got > want {
-						t.Errorf("%s: an edit took %v, want at most %v: the slow reconciles and the edits", name, got, want)
+						t.Errorf("%s: an edit took %v, want at most %v: the slow reconciles and the edits",
+							name, got, want)
 					}
 				}
 			})
@@ -187,7 +203,8 @@ func TestRestartBesideRequeuesInManyNamespaces(t *testing.T) {
 		peerRestart, _ := w.run(t, withClientGo)
 
 		if restart > 2*peerRestart {
-			t.Errorf("beside %d namespaces, the restart took %v, want at most twice client-go's %v", namespaces, restart, peerRestart)
+			t.Errorf("beside %d namespaces, the restart took %v, want at most twice client-go's %v",
+				namespaces, restart, peerRestart)
 		}
 	}
 }
@@ -281,11 +298,11 @@ func testRandomWorkloads(t *testing.T, count uint64) {
 		p      int
 		want   float64
 	}{
-		{"restart", restartRatios, 50, 1.05},
-		{"restart", restartRatios, 90, 1.2},
-		{"restart", restartRatios, 100, 2.5},
-		{"edit", editRatios, 50, 1},
-		{"edit", editRatios, 90, 1.5},
+		{name: "restart", ratios: restartRatios, p: 50, want: 1.05},
+		{name: "restart", ratios: restartRatios, p: 90, want: 1.2},
+		{name: "restart", ratios: restartRatios, p: 100, want: 2.5},
+		{name: "edit", ratios: editRatios, p: 50, want: 1},
+		{name: "edit", ratios: editRatios, p: 90, want: 1.5},
 	} {
 		got := percentile(bound.ratios, bound.p)
 		t.Logf("%s, p%d: %.2f times client-go's", bound.name, bound.p, got)

@@ -59,7 +59,9 @@ func TestRepeatedObjectsAreNoChanges(t *testing.T) {
 
 func TestChangeDuringAnOlderListIsNoRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b, c := widget("a", "u", 8, validSpec), widget("b", "v", 9, validSpec), widget("c", "w", 11, validSpec)
+		a := widget("a", "u", 8, validSpec)
+		b := widget("b", "v", 9, validSpec)
+		c := widget("c", "w", 11, validSpec)
 		server := newFakeServer(t, firstThen(widgetList(9, a, b), widgetList(11, a, c)))
 		var firstCheck sync.Once
 		server.intercept(func(w http.ResponseWriter, r *http.Request) (isHandled bool) {

@@ -84,7 +84,8 @@ func readDuringDeliveries(t *testing.T, i testInformer[*Widget], delivering <-ch
 			case err != nil:
 				t.Errorf("Get(%q): got the error %q, want a version or NotFound", name, err)
 			case version < newest[name]:
-				t.Errorf("Get(%q): got version %d, want %d or newer, which it has returned before", name, version, newest[name])
+				t.Errorf("Get(%q): got version %d, want %d or newer, which it has returned before",
+					name, version, newest[name])
 			default:
 				newest[name] = version
 			}
@@ -200,7 +201,9 @@ func (c *chaosCluster) change(name, spec string, f fault) {
 		eventType, o.spec = "MODIFIED", spec
 		c.objects[name] = o
 	default:
-		eventType, o.spec, o.uid = "ADDED", spec, fmt.Sprint("u", o.version)
+		eventType = "ADDED"
+		o.spec = spec
+		o.uid = fmt.Sprint("u", o.version)
 		c.objects[name] = o
 	}
 	frame := event(eventType, widget(name, o.uid, o.version, o.spec))

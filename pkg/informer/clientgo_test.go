@@ -27,7 +27,11 @@ import (
 // The tests in this file inject the same faults into our informer and into client-go's informer.
 
 // These are the libraries that the tests compare. listerWatcher is client-go's informer with our ListerWatcher.
-const ours, listerWatcher, clientGo = "steadwatch", "ListerWatcher", "client-go"
+const (
+	ours          = "steadwatch"
+	listerWatcher = "ListerWatcher"
+	clientGo      = "client-go"
+)
 
 func newInformerOf(t *testing.T, library string, config *rest.Config) cache.SharedIndexInformer {
 	switch library {
@@ -82,7 +86,8 @@ func TestRecoveryFromPassingFaultsIsAsFastAsClientGo(t *testing.T) {
 	// Both informers use the Reflector's backoff. Its jitter makes the sums differ by a few
 	// percent.
 	if got, limit := waited[ours], waited[clientGo]*5/4; got == 0 || got > limit {
-		t.Errorf("got no watch for %v in all, want at most %v, as client-go had none for %v", got, limit, waited[clientGo])
+		t.Errorf("got no watch for %v in all, want at most %v, as client-go had none for %v",
+			got, limit, waited[clientGo])
 	}
 }
 
@@ -137,7 +142,9 @@ func TestListersAndHandlersAgreeWithClientGo(t *testing.T) {
 	seen := map[string][]string{}
 	for _, library := range []string{ours, clientGo} {
 		testapi.RunInBubble(t, library, func(t *testing.T) {
-			random, version, objects := rand.New(rand.NewPCG(seed, 0)), 10, map[string]string{}
+			random := rand.New(rand.NewPCG(seed, 0))
+			version := 10
+			objects := map[string]string{}
 			var list atomic.Value
 			list.Store(widgetList(version))
 			server := newFakeServer(t, func(int) string { return list.Load().(string) })

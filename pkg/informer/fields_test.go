@@ -60,18 +60,35 @@ func TestFieldsKeepAllMetadataButAnnotationsManagedFieldsAndGenerateName(t *test
 func TestEveryPartialObjectIsMarked(t *testing.T) {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "a-1", GenerateName: "a-"}}
 	copyToLabel := func(o Object) {
-		o.(*corev1.Secret).ObjectMeta = metav1.ObjectMeta{Name: o.GetName(), Labels: map[string]string{"prefix": o.GetGenerateName()}}
+		o.(*corev1.Secret).ObjectMeta = metav1.ObjectMeta{
+			Name:   o.GetName(),
+			Labels: map[string]string{"prefix": o.GetGenerateName()},
+		}
 	}
 	for _, test := range []struct {
 		reason                      string
 		options                     Options
 		wantGenerateName, wantLabel string
 	}{
-		{"a whole object has no mark", Options{}, "a-", ""},
-		{"a partial object has the mark", Options{Fields: []string{"type"}}, partialMark, ""},
-		{"the whole metadata does not remove the mark", Options{Fields: []string{"metadata"}}, partialMark, ""},
-		{"a transform sees the real value, and cannot remove the mark",
-			Options{Fields: []string{"type"}, Transform: copyToLabel}, partialMark, "a-"},
+		{reason: "a whole object has no mark", options: Options{}, wantGenerateName: "a-", wantLabel: ""},
+		{
+			reason:           "a partial object has the mark",
+			options:          Options{Fields: []string{"type"}},
+			wantGenerateName: partialMark,
+			wantLabel:        "",
+		},
+		{
+			reason:           "the whole metadata does not remove the mark",
+			options:          Options{Fields: []string{"metadata"}},
+			wantGenerateName: partialMark,
+			wantLabel:        "",
+		},
+		{
+			reason:           "a transform sees the real value, and cannot remove the mark",
+			options:          Options{Fields: []string{"type"}, Transform: copyToLabel},
+			wantGenerateName: partialMark,
+			wantLabel:        "a-",
+		},
 	} {
 		i := newTestInformer[*corev1.Secret](t, &rest.Config{}, corev1.SchemeGroupVersion.WithResource("secrets"), test.options)
 		got, err := i.AsCached(secret)
@@ -100,7 +117,8 @@ func TestDamagedObjectIsReportedByNameDespiteFields(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := lw.Undecodable(); len(got) != 1 || got[key("damaged")] == nil || !lw.Exists(key("good")) {
-			t.Errorf("%s: got the undecodable objects %v, want only n/damaged, and the other object delivered", encoding, got)
+			t.Errorf("%s: got the undecodable objects %v, want only n/damaged, and the other object delivered",
+				encoding, got)
 		}
 	}
 }

@@ -20,7 +20,11 @@ func TestConstructorsRefuseAKnownResourceOfAnotherKind(t *testing.T) {
 	// The name of this type is the name of another kind.
 	type Secret struct{ metav1.PartialObjectMetadata }
 	const podForConfigMaps = "the Go type v1.Pod has the kind Pod in v1, but the resource configmaps serves the kind ConfigMap in v1"
-	autoscalers := schema.GroupVersionResource{Group: "autoscaling", Version: "v2", Resource: "horizontalpodautoscalers"}
+	autoscalers := schema.GroupVersionResource{
+		Group:    "autoscaling",
+		Version:  "v2",
+		Resource: "horizontalpodautoscalers",
+	}
 	for _, test := range []struct {
 		example  Object
 		resource schema.GroupVersionResource

@@ -55,7 +55,9 @@ func (w *randomWidgets) change() string {
 	eventType := "MODIFIED"
 	switch n := w.random.IntN(10); {
 	case !exists || n == 0: // for an existing Widget, the event for the deletion was lost
-		eventType, o.uid, o.spec = "ADDED", fmt.Sprint("uid-", w.version), spec
+		eventType = "ADDED"
+		o.uid = fmt.Sprint("uid-", w.version)
+		o.spec = spec
 		w.objects[name] = o
 	case n < 4:
 		eventType = "DELETED"
@@ -147,7 +149,11 @@ func TestStoreOnAListerWatcherFollowsTheModel(t *testing.T) {
 			return shared(&cache.ListWatch{ListWithContextFunc: inner.ListWithContext, WatchFuncWithContext: inner.WatchWithContext}, h)
 		},
 		"NewInformerWithOptions": func(lw cache.ListerWatcher, h cache.ResourceEventHandler) (cache.Store, consumer) {
-			return cache.NewInformerWithOptions(cache.InformerOptions{ListerWatcher: lw, ObjectType: &Widget{}, Handler: h})
+			return cache.NewInformerWithOptions(cache.InformerOptions{
+				ListerWatcher: lw,
+				ObjectType:    &Widget{},
+				Handler:       h,
+			})
 		},
 		"Reflector": func(lw cache.ListerWatcher, _ cache.ResourceEventHandler) (cache.Store, consumer) {
 			store := cache.NewStore(cache.MetaNamespaceKeyFunc)
@@ -156,7 +162,9 @@ func TestStoreOnAListerWatcherFollowsTheModel(t *testing.T) {
 	} {
 		// synctest fails the test if a goroutine is left at the end.
 		testapi.RunInBubble(t, name, func(t *testing.T) {
-			w, model, deletions := newRandomWidgets(t, seed, validSpec, invalidSpec), storeModel{}, &testapi.Recorder{T: t}
+			w := newRandomWidgets(t, seed, validSpec, invalidSpec)
+			model := storeModel{}
+			deletions := &testapi.Recorder{T: t}
 			lw := newWidgetListerWatcher(t, w.server)
 			store, c := newConsumer(lw, cache.ResourceEventHandlerFuncs{DeleteFunc: func(o any) {
 				key, _ := cache.DeletionHandlingObjectToName(o)

@@ -88,7 +88,8 @@ func TestTransformOfClientGoNeverGetsAnObjectTwice(t *testing.T) {
 		server.send(event("DELETED", widget("breaks", "v", 12, invalidSpec)))
 
 		if len(transformed) != 5 {
-			t.Errorf("got %d different objects, want 5: two from each list, and one from the deletion", len(transformed))
+			t.Errorf("got %d different objects, want 5: two from each list, and one from the deletion",
+				len(transformed))
 		}
 	})
 }

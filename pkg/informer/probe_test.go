@@ -157,7 +157,10 @@ func TestForbiddenNamespaceDoesNotHideALostEtcd(t *testing.T) {
 		permitted.wantStatusError("")
 
 		// All API servers lose etcd, so a new connection does not help.
-		server.locked(func() { server.lastPortWithoutEtcd, server.revisionWithoutEtcd = math.MaxInt, server.cacheRevision })
+		server.locked(func() {
+			server.lastPortWithoutEtcd = math.MaxInt
+			server.revisionWithoutEtcd = server.cacheRevision
+		})
 
 		wantReportWithin(t, permitted.Informer, 195*time.Second)
 		if err := permitted.Status().Err; !strings.Contains(err.Error(), "cannot serve consistent reads") {

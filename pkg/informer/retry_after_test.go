@@ -80,9 +80,9 @@ func TestRetryAfterOfAServerErrorIsHonoredAndNoMore(t *testing.T) {
 		retryAfter       string
 		want             int // within 100 seconds
 	}{
-		{watchRequest, listRequest, "60", 2},
-		{probeRequest, probeRequest, "1", 3}, // after 60, 75 and 90 seconds
-		{probeRequest, probeRequest, "60", 1},
+		{failing: watchRequest, counted: listRequest, retryAfter: "60", want: 2},
+		{failing: probeRequest, counted: probeRequest, retryAfter: "1", want: 3}, // after 60, 75 and 90 seconds
+		{failing: probeRequest, counted: probeRequest, retryAfter: "60", want: 1},
 	} {
 		testapi.RunInBubble(t, fmt.Sprint(test.failing, " ", test.retryAfter), func(t *testing.T) {
 			server := newFakeServer(t, always(widgetList(10)))
@@ -127,7 +127,8 @@ func TestOverloadGetsAtMostTwiceTheRequestsOfClientGo(t *testing.T) {
 
 			t.Logf("Retry-After: %d, %s: %d requests, and %d with client-go", retryAfter, when, got, peer)
 			if got > 2*peer {
-				t.Errorf("Retry-After: %d, %s: got %d requests, want at most twice client-go's %d", retryAfter, when, got, peer)
+				t.Errorf("Retry-After: %d, %s: got %d requests, want at most twice client-go's %d",
+					retryAfter, when, got, peer)
 			}
 		}
 	}

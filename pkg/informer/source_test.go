@@ -28,7 +28,8 @@ func TestTransformRunsOnceBeforeAnObjectIsCached(t *testing.T) {
 		var i testInformer[*Widget]
 		i = newTestInformer[*Widget](t, server.config(), widgets, Options{Transform: func(o Object) {
 			if slices.Contains(i.GetStore().List(), any(o)) {
-				t.Errorf("got a Transform of version %s while readers can see it, want it before", o.GetResourceVersion())
+				t.Errorf("got a Transform of version %s while readers can see it, want it before",
+					o.GetResourceVersion())
 			}
 			countTransforms(o)
 		}})

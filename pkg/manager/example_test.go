@@ -25,7 +25,12 @@ func Example() {
 	defer cancel()
 
 	config := &rest.Config{Host: server.URL}
-	m, err := manager.New(&manager.Options{Name: "example", Config: config, DisableLeaderElection: true, DisableCanary: true})
+	m, err := manager.New(&manager.Options{
+		Name:                  "example",
+		Config:                config,
+		DisableLeaderElection: true,
+		DisableCanary:         true,
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -74,7 +74,9 @@ func newReplica(t *testing.T, server http.RoundTripper, args ...string) *replica
 	o := parseOptions(t, args...)
 	o.Config = testapi.Config(server)
 	o.LeaderElectionNamespace = "system"
-	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", "", ""
+	o.HealthAddress = ""
+	o.MetricsAddress = ""
+	o.DebugAddress = ""
 	return newReplicaWithOptions(t, o)
 }
 

@@ -71,7 +71,8 @@ func TestTaskStartsOnTheLeaderAfterTheCachesHaveSynced(t *testing.T) {
 		server.Reject(nil)
 		testapi.Advance(maxListBackoff)
 		if leader, standby := onLeader.Load(), onStandby.Load(); !leader || standby {
-			t.Errorf("the task has started on the leader: %t, and on the standby: %t; want only on the leader", leader, standby)
+			t.Errorf("the task has started on the leader: %t, and on the standby: %t; want only on the leader",
+				leader, standby)
 		}
 	})
 }
@@ -181,7 +182,9 @@ func TestTaskOfANewLeaderReadsNothingOlderThanItsElection(t *testing.T) {
 
 // startReadingTask starts a replica whose task fills the result from the caches of a controller.
 func startReadingTask(t *testing.T, server *testapi.Server) versions {
-	r, read, indexers := newReplica(t, server), versions{}, map[string]cache.Indexer{}
+	r := newReplica(t, server)
+	read := versions{}
+	indexers := map[string]cache.Indexer{}
 	r.mustAdd("webapp", controller.Options{}, func(scope *shared.Scope, queue *controller.Queue) (Controller, error) {
 		indexers["WebApp"] = shared.Namespaced[*v1alpha1.WebApp](scope, webApps, shared.Options{}).GetIndexer()
 		indexers["ConfigMap"] = shared.Namespaced[*corev1.ConfigMap](scope, configMaps, shared.Options{}).GetIndexer()

@@ -31,7 +31,9 @@ import (
 
 func TestRunFailsWithTheErrorsOfItsServers(t *testing.T) {
 	r := newReplica(t, testapi.NewServer())
-	r.options.HealthAddress, r.options.MetricsAddress, r.options.DebugAddress = "no port", "nor here", "nor there"
+	r.options.HealthAddress = "no port"
+	r.options.MetricsAddress = "nor here"
+	r.options.DebugAddress = "nor there"
 
 	err := r.Run(t.Context())
 
@@ -109,7 +111,8 @@ func TestShutdownTimeoutIsForReconcilesAndTasks(t *testing.T) {
 		before := canceled.Load()
 		testapi.Advance(time.Millisecond)
 		if after := canceled.Load(); before != 1 || after != 2 {
-			t.Errorf("got %d canceled of the task and the reconcile just before 85s, and then %d, want 1 and 2", before, after)
+			t.Errorf("got %d canceled of the task and the reconcile just before 85s, and then %d, want 1 and 2",
+				before, after)
 		}
 		r.CheckProbe("during the shutdown", "/readyz", "shutdown")
 		r.CheckProbe("during the shutdown", "/healthz", "")
@@ -288,7 +291,11 @@ func TestLeaseDescribesTheManagerAndItsControllers(t *testing.T) {
 		server := testapi.NewServer()
 		r := newReplica(t, server, "--shard=blue", "--namespaces=prod", "--watch-canary-interval=0")
 		r.start()
-		want := map[string]string{"steadwatch.tejo.dev/manager": "test", "steadwatch.tejo.dev/debug-port": "", apis.ShardLabel: "blue"}
+		want := map[string]string{
+			"steadwatch.tejo.dev/manager":    "test",
+			"steadwatch.tejo.dev/debug-port": "",
+			apis.ShardLabel:                  "blue",
+		}
 		if diff := cmp.Diff(want, server.List("leases")[0].GetLabels()); diff != "" {
 			t.Errorf("labels without a controller (-want +got):\n%s", diff)
 		}

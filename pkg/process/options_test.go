@@ -145,7 +145,10 @@ func TestQueueFlagsApplyWhereAControllerHasNoSetting(t *testing.T) {
 	got := o.QueueOptions(controller.Options{Shares: map[controller.Priority]int{controller.PriorityNormal: 2}})
 
 	want := map[controller.Priority]int{
-		controller.PriorityHigh: 7, controller.PriorityNormal: 2, controller.PriorityLow: 5, controller.PriorityRequeue: 4,
+		controller.PriorityHigh:    7,
+		controller.PriorityNormal:  2,
+		controller.PriorityLow:     5,
+		controller.PriorityRequeue: 4,
 	}
 	if diff := cmp.Diff(want, got.Shares, cmpopts.IgnoreUnexported(Options{})); diff != "" {
 		t.Errorf("shares (-want +got):\n%s", diff)

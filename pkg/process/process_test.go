@@ -27,7 +27,8 @@ func TestSetSoftMemoryLimit(t *testing.T) {
 
 			got := debug.SetMemoryLimit(original)
 			if got != test.want || (err != nil) != test.wantError {
-				t.Errorf("got the limit %d and the error %v, want %d and an error: %t", got, err, test.want, test.wantError)
+				t.Errorf("got the limit %d and the error %v, want %d and an error: %t",
+					got, err, test.want, test.wantError)
 			}
 		})
 	}

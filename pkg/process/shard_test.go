@@ -18,14 +18,21 @@ var webApps = v1alpha1.SchemeGroupVersion.WithResource("webapps")
 
 func TestShardDecidesTheSelectorAndTheLease(t *testing.T) {
 	tests := []struct{ name, shard, selector, wantSelector, wantLease string }{
-		{"default shard", "", "", "!" + apis.ShardLabel, "test"},
-		{"named shard", "blue", "", apis.ShardLabel + "=blue", "test-shard-blue"},
-		{"named shard and a selector", "blue", "team=shop", "team=shop," + apis.ShardLabel + "=blue", "test-shard-blue"},
-		{"all shards", "*", "team=shop", "team=shop", "test"},
+		{name: "default shard", wantSelector: "!" + apis.ShardLabel, wantLease: "test"},
+		{name: "named shard", shard: "blue", wantSelector: apis.ShardLabel + "=blue", wantLease: "test-shard-blue"},
+		{
+			name:         "named shard and a selector",
+			shard:        "blue",
+			selector:     "team=shop",
+			wantSelector: "team=shop," + apis.ShardLabel + "=blue",
+			wantLease:    "test-shard-blue",
+		},
+		{name: "all shards", shard: "*", selector: "team=shop", wantSelector: "team=shop", wantLease: "test"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			o, requested := parseOptions(t, "--shard="+test.shard), shared.Options{LabelSelector: test.selector, Sharded: true}
+			o := parseOptions(t, "--shard="+test.shard)
+			requested := shared.Options{LabelSelector: test.selector, Sharded: true}
 			factory := shared.NewFactory(&rest.Config{}, shared.FactoryOptions{ShardLabelSelector: o.ShardLabelSelector()})
 			scope := factory.NewScope(t.Context())
 			options := shared.Namespaced[*v1alpha1.WebApp](scope, webApps, requested).Informers()[0].ListOptions()
@@ -65,14 +72,16 @@ func TestSelectionIsEqualOnlyForTheSameObjects(t *testing.T) {
 	} {
 		a, b := parseOptions(t, test.a).Selection(), parseOptions(t, test.b).Selection()
 		if (a == b) != test.wantEqual {
-			t.Errorf("%s and %s: got the selections %q and %q, want them equal: %t", test.a, test.b, a, b, test.wantEqual)
+			t.Errorf("%s and %s: got the selections %q and %q, want them equal: %t",
+				test.a, test.b, a, b, test.wantEqual)
 		}
 	}
 }
 
 func TestLeaseLabels(t *testing.T) {
 	const name, port = "steadwatch.tejo.dev/manager", "steadwatch.tejo.dev/debug-port"
-	pods, tooLong := corev1.SchemeGroupVersion.WithResource("pods"), corev1.SchemeGroupVersion.WithResource(strings.Repeat("x", 64))
+	pods := corev1.SchemeGroupVersion.WithResource("pods")
+	tooLong := corev1.SchemeGroupVersion.WithResource(strings.Repeat("x", 64))
 	for _, test := range []struct {
 		flag       string
 		reconciled []schema.GroupVersionResource
@@ -83,7 +92,12 @@ func TestLeaseLabels(t *testing.T) {
 		{"--debug-bind-address=0", nil, map[string]string{name: "test", port: ""}},
 		{
 			"--debug-bind-address=:9000", []schema.GroupVersionResource{webApps, pods, tooLong},
-			map[string]string{name: "test", port: "9000", "platform.tejo.dev/webapps": "reconciled", "core/pods": "reconciled"},
+			map[string]string{
+				name:                        "test",
+				port:                        "9000",
+				"platform.tejo.dev/webapps": "reconciled",
+				"core/pods":                 "reconciled",
+			},
 		},
 	} {
 		if diff := cmp.Diff(test.want, parseOptions(t, test.flag).LeaseLabels(test.reconciled...)); diff != "" {

@@ -72,7 +72,11 @@ func TestInvalidTLSFileIsOneErrorThatNamesTheFlag(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			writeFiles(t, dir, map[string][]byte{"tls.crt": server.certificate, "tls.key": server.key, "ca.crt": other.certificate})
+			writeFiles(t, dir, map[string][]byte{
+				"tls.crt": server.certificate,
+				"tls.key": server.key,
+				"ca.crt":  other.certificate,
+			})
 			writeFiles(t, dir, test.changed)
 
 			_, err := parseOptions(t, "--metrics-cert-path="+dir, "--metrics-client-ca-file="+dir+"/ca.crt").MetricsTLSConfig()
@@ -86,9 +90,16 @@ func TestInvalidTLSFileIsOneErrorThatNamesTheFlag(t *testing.T) {
 }
 
 func TestHandshakesUseTheLastValidFiles(t *testing.T) {
-	first, second, oldClient, newClient := newKeyPair("first"), newKeyPair("second"), newKeyPair("old"), newKeyPair("new")
+	first := newKeyPair("first")
+	second := newKeyPair("second")
+	oldClient := newKeyPair("old")
+	newClient := newKeyPair("new")
 	dir := t.TempDir()
-	writeFiles(t, dir, map[string][]byte{"tls.crt": first.certificate, "tls.key": first.key, "ca.crt": oldClient.certificate})
+	writeFiles(t, dir, map[string][]byte{
+		"tls.crt": first.certificate,
+		"tls.key": first.key,
+		"ca.crt":  oldClient.certificate,
+	})
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
 	server.TLS = must((&Options{MetricsCertDir: dir, MetricsClientCAFile: dir + "/ca.crt"}).MetricsTLSConfig())
 	ctx, logged := testapi.WithLog(t.Context())
@@ -118,17 +129,38 @@ func TestHandshakesUseTheLastValidFiles(t *testing.T) {
 		changed          map[string][]byte
 		wantOld, wantNew string
 	}{
-		{"at the start", nil, "first", "refused"},
-		{"half of the pair is written", map[string][]byte{"tls.crt": second.certificate}, "first", "refused"},
-		{"the CA is replaced meanwhile", map[string][]byte{"ca.crt": newClient.certificate}, "refused", "first"},
-		{"the pair is complete", map[string][]byte{"tls.key": second.key}, "refused", "second"},
-		{"all files are gone", map[string][]byte{"tls.crt": nil, "tls.key": nil, "ca.crt": nil}, "refused", "second"},
+		{name: "at the start", wantOld: "first", wantNew: "refused"},
+		{
+			name:    "half of the pair is written",
+			changed: map[string][]byte{"tls.crt": second.certificate},
+			wantOld: "first",
+			wantNew: "refused",
+		},
+		{
+			name:    "the CA is replaced meanwhile",
+			changed: map[string][]byte{"ca.crt": newClient.certificate},
+			wantOld: "refused",
+			wantNew: "first",
+		},
+		{
+			name:    "the pair is complete",
+			changed: map[string][]byte{"tls.key": second.key},
+			wantOld: "refused",
+			wantNew: "second",
+		},
+		{
+			name:    "all files are gone",
+			changed: map[string][]byte{"tls.crt": nil, "tls.key": nil, "ca.crt": nil},
+			wantOld: "refused",
+			wantNew: "second",
+		},
 	} {
 		writeFiles(t, dir, step.changed)
 		time.Sleep(reloadInterval)
 		got := [...]string{serverSeenBy(&oldClient), serverSeenBy(&newClient), serverSeenBy(nil)}
 		if want := [...]string{step.wantOld, step.wantNew, "refused"}; got != want {
-			t.Errorf("%s: the old client, the new client and a client without a certificate got %q, want %q", step.name, got, want)
+			t.Errorf("%s: the old client, the new client and a client without a certificate got %q, want %q",
+				step.name, got, want)
 		}
 	}
 	if got := logged(); strings.Count(got, "Cannot reload") != 2 || strings.Count(got, "valid again") != 1 {
@@ -158,7 +190,8 @@ func newMetricsServer(ctx context.Context, t *testing.T) *httptest.Server {
 	pair, dir := newKeyPair("server"), t.TempDir()
 	writeFiles(t, dir, map[string][]byte{"tls.crt": pair.certificate, "tls.key": pair.key})
 	server := httptest.NewUnstartedServer(http.NotFoundHandler())
-	server.TLS, server.Config.ErrorLog = must((&Options{MetricsCertDir: dir}).MetricsTLSConfig()), newErrorLog(klog.FromContext(ctx))
+	server.TLS = must((&Options{MetricsCertDir: dir}).MetricsTLSConfig())
+	server.Config.ErrorLog = newErrorLog(klog.FromContext(ctx))
 	t.Cleanup(server.Close)
 	return server
 }

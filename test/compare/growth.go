@@ -61,13 +61,20 @@ func (o *operator) relistPeakRSS(n int) float64 {
 
 // plotGrowth plots one figure of one phase over the number of WebApps, with a line for each contender.
 func plotGrowth(bySize map[int]results, phase, figure string) *plot.Plot {
-	labels := map[string]string{ours: "Steadwatch", "update": "controller-runtime", "apply": "controller-runtime, apply"}
+	labels := map[string]string{
+		ours:     "Steadwatch",
+		"update": "controller-runtime",
+		"apply":  "controller-runtime, apply",
+	}
 	var lines []any
 	counts := slices.Sorted(maps.Keys(bySize))
 	for _, name := range slices.Sorted(maps.Keys(bySize[counts[0]][phase])) {
 		var points plotter.XYs
 		for _, n := range counts {
-			points = append(points, plotter.XY{X: float64(n), Y: summarize(bySize[n].values(phase, name, figure)).median})
+			points = append(points, plotter.XY{
+				X: float64(n),
+				Y: summarize(bySize[n].values(phase, name, figure)).median,
+			})
 		}
 		lines = append(lines, labels[name], points)
 	}

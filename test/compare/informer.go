@@ -30,7 +30,9 @@ const (
 
 // compareInformers measures a process from its start until its informer has synced, and then one consistency check.
 func compareInformers() {
-	c, syncs, checks := startCluster(), results{}, results{}
+	c := startCluster()
+	syncs := results{}
+	checks := results{}
 	defer c.Stop()
 	workqueue.ParallelizeUntil(ctx, 8, *objects, c.createPodAndRoute)
 	kinds := []string{pods, transformedPods, customResources}

@@ -189,7 +189,8 @@ func (o *operator) measure(phase string, reconciles int, trigger func()) sample 
 		return increase(first, last, "workqueue_work_duration_seconds_count") >= float64(reconciles) && sum(last, "workqueue_depth") == 0
 	}).since(before)
 	serverLast := o.scrapeServer()
-	r[requests], r[writes] = increase(first, last, "rest_client_requests_total"), increase(serverFirst, serverLast, serverWrites)
+	r[requests] = increase(first, last, "rest_client_requests_total")
+	r[writes] = increase(serverFirst, serverLast, serverWrites)
 	r[clientAllocs], r[serverAllocs] = allocations(first, last), allocations(serverFirst, serverLast)
 	return r
 }

@@ -54,7 +54,11 @@ var (
 // compareLifecycle measures applications whose pods run: their creation until they are ready, the
 // rollout of a new image, and their deletion.
 func compareLifecycle() {
-	o := &operator{cluster: startClusterWith(controlplane.Config{Full: true}), metricsAddress: freeAddress(), debugAddress: freeAddress()}
+	o := &operator{
+		cluster:        startClusterWith(controlplane.Config{Full: true}),
+		metricsAddress: freeAddress(),
+		debugAddress:   freeAddress(),
+	}
 	defer o.Stop()
 	defer func() { o.process.stop() }()
 	idleRate := o.idleAllocationRate()
@@ -136,7 +140,9 @@ func (l lifecycle) run() map[string]sample {
 
 // measurePhase returns the cost of phase, without the allocations of the idle control plane.
 func (l lifecycle) measurePhase(phase func()) sample {
-	serverBefore, before, began := l.scrapeServer(), get(l.metricsAddress, "/metrics"), time.Now()
+	serverBefore := l.scrapeServer()
+	before := get(l.metricsAddress, "/metrics")
+	began := time.Now()
 	phase()
 	s := sample{elapsed: time.Since(began).Seconds()}
 	time.Sleep(quietPeriod)

@@ -84,15 +84,20 @@ func main() {
 // runParts runs the named parts of the comparison, or all of them if there are no names.
 func runParts(names []string) {
 	parts := map[string]func(){
-		"lifecycle": compareLifecycle, "job": compareJob, "growth": compareGrowth, "churn": compareChurn, "shards": compareShards,
-		"informer": func() { compareInformers(); compareQuietPods(); compareFields() },
+		"lifecycle": compareLifecycle,
+		"job":       compareJob,
+		"growth":    compareGrowth,
+		"churn":     compareChurn,
+		"shards":    compareShards,
+		"informer":  func() { compareInformers(); compareQuietPods(); compareFields() },
 	}
 	if len(names) == 0 {
 		names = []string{"lifecycle", "job", "growth", "informer", "churn", "shards"}
 	}
 	for _, name := range names {
 		if parts[name] == nil {
-			log.Fatalf("unknown part %q: want flags first, then lifecycle, job, growth, informer, churn or shards", name)
+			log.Fatalf("unknown part %q: want flags first, then lifecycle, job, growth, informer, churn or shards",
+				name)
 		}
 	}
 	describeServers()
@@ -112,7 +117,9 @@ type cluster struct {
 func startCluster() *cluster { return startClusterWith(controlplane.Config{}) }
 
 func startClusterWith(config controlplane.Config) *cluster {
-	config.Build, config.Out, config.CRDs = true, os.Stderr, []string{"manifests/crd"}
+	config.Build = true
+	config.Out = os.Stderr
+	config.CRDs = []string{"manifests/crd"}
 	plane := must(controlplane.Start(ctx, config))
 	return &cluster{plane, kubernetes.NewForConfigOrDie(plane.Config()), versioned.NewForConfigOrDie(plane.Config())}
 }

@@ -51,15 +51,26 @@ func realisticPod() *corev1.Pod {
 	pod.Status.PodIP, pod.Status.PodIPs = "10.244.0.7", []corev1.PodIP{{IP: "10.244.0.7"}}
 
 	requests := corev1.ResourceList{"cpu": resource.MustParse("100m"), "memory": resource.MustParse("128Mi")}
-	resources := corev1.ResourceRequirements{Requests: requests, Limits: corev1.ResourceList{"memory": resource.MustParse("256Mi")}}
+	resources := corev1.ResourceRequirements{
+		Requests: requests,
+		Limits:   corev1.ResourceList{"memory": resource.MustParse("256Mi")},
+	}
 	probe := &corev1.Probe{}
 	probe.HTTPGet = &corev1.HTTPGetAction{Path: "/healthz", Port: intstr.FromInt32(8080)}
 	for n, name := range []string{"app", "proxy", "logs"} {
 		image, id := "registry.example.com/"+name, strings.Repeat("0123abcd", 8)
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{
-			Name: name, Image: image + ":1", Env: settings(3), Resources: resources, ReadinessProbe: probe, LivenessProbe: probe,
-			Ports:        []corev1.ContainerPort{{Name: name, ContainerPort: 8080 + int32(n)}},
-			VolumeMounts: []corev1.VolumeMount{{Name: "cache", MountPath: "/var/cache"}, {Name: "tls", MountPath: "/etc/tls"}},
+			Name:           name,
+			Image:          image + ":1",
+			Env:            settings(3),
+			Resources:      resources,
+			ReadinessProbe: probe,
+			LivenessProbe:  probe,
+			Ports:          []corev1.ContainerPort{{Name: name, ContainerPort: 8080 + int32(n)}},
+			VolumeMounts: []corev1.VolumeMount{
+				{Name: "cache", MountPath: "/var/cache"},
+				{Name: "tls", MountPath: "/etc/tls"},
+			},
 		})
 		pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses, corev1.ContainerStatus{
 			Name: name, Image: image + ":1", ImageID: image + "@sha256:" + id, ContainerID: "containerd://" + id,
@@ -80,6 +91,8 @@ func (c *cluster) createModelPod(wanted *corev1.Pod) *corev1.Pod {
 	pod.Status.QOSClass = qosClass // this field is immutable
 	pod = must(client.UpdateStatus(ctx, pod, metav1.UpdateOptions{}))
 	check(client.Delete(ctx, pod.Name, *metav1.NewDeleteOptions(0)))
-	pod.APIVersion, pod.Kind, pod.ResourceVersion = "v1", "Pod", ""
+	pod.APIVersion = "v1"
+	pod.Kind = "Pod"
+	pod.ResourceVersion = ""
 	return pod
 }

@@ -15,7 +15,8 @@ import (
 // benchmark if kube-apiserver is not optimized, because the API server does most of the work. etcd
 // may be any build, because the control plane can only compile it, and does so without inlining.
 func describeServers() {
-	apiServer, etcd := must(controlplane.Build(ctx, os.Stderr, "kube-apiserver"))[0], must(controlplane.Build(ctx, os.Stderr, "etcd"))[0]
+	apiServer := must(controlplane.Build(ctx, os.Stderr, "kube-apiserver"))[0]
+	etcd := must(controlplane.Build(ctx, os.Stderr, "etcd"))[0]
 	apiServerBuild, optimized := describeBuild(must(os.ReadFile(apiServer)))
 	if !optimized {
 		log.Fatalf("%s is %s, but the benchmarks need a release build or the default compiler flags. "+

@@ -8,11 +8,36 @@ func TestDescribeBuild(t *testing.T) {
 		name, binary, want string
 		wantOptimized      bool
 	}{
-		{"conda-forge", start + "build\t-tags=selinux,notest,grpcnotrace\nbuild\t-trimpath=true\n", "a release build", true},
-		{"go build", start + "build\tCGO_ENABLED=0\n", "compiled with the default flags", true},
-		{"the control plane's own build", start + "build\t-gcflags=std=-dwarf=false\n", "compiled with -gcflags", false},
-		{"a debug build", start + "build\t-gcflags=\"all=-N -l\"\nbuild\t-tags=selinux,notest\n", "compiled with -gcflags", false},
-		{"a wrapper script", "#!/bin/sh\n", "a binary without Go build information", false},
+		{
+			name:          "conda-forge",
+			binary:        start + "build\t-tags=selinux,notest,grpcnotrace\nbuild\t-trimpath=true\n",
+			want:          "a release build",
+			wantOptimized: true,
+		},
+		{
+			name:          "go build",
+			binary:        start + "build\tCGO_ENABLED=0\n",
+			want:          "compiled with the default flags",
+			wantOptimized: true,
+		},
+		{
+			name:          "the control plane's own build",
+			binary:        start + "build\t-gcflags=std=-dwarf=false\n",
+			want:          "compiled with -gcflags",
+			wantOptimized: false,
+		},
+		{
+			name:          "a debug build",
+			binary:        start + "build\t-gcflags=\"all=-N -l\"\nbuild\t-tags=selinux,notest\n",
+			want:          "compiled with -gcflags",
+			wantOptimized: false,
+		},
+		{
+			name:          "a wrapper script",
+			binary:        "#!/bin/sh\n",
+			want:          "a binary without Go build information",
+			wantOptimized: false,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -20,11 +20,16 @@ import (
 
 // compareShards reconciles the same objects with three shards, and with one process that ignores the shard label.
 func compareShards() {
-	c, all, shards := startCluster(), results{}, []string{"a", "b", "c"}
+	c := startCluster()
+	all := results{}
+	shards := []string{"a", "b", "c"}
 	defer c.Stop()
 	n := len(shards) * *shardSize
 	for i := range n {
-		meta := metav1.ObjectMeta{Name: fmt.Sprint(i), Labels: map[string]string{apis.ShardLabel: shards[i%len(shards)]}}
+		meta := metav1.ObjectMeta{
+			Name:   fmt.Sprint(i),
+			Labels: map[string]string{apis.ShardLabel: shards[i%len(shards)]},
+		}
 		must(c.kube.CoreV1().ConfigMaps("default").Create(ctx, &corev1.ConfigMap{ObjectMeta: meta}, metav1.CreateOptions{}))
 	}
 	for range *rounds {
@@ -56,7 +61,9 @@ func (c *cluster) measureShards(n int, shards ...string) sample {
 func runShard(shard string) {
 	o := manager.NewOptions("compare", new(flag.FlagSet))
 	o.Shard, o.Namespaces = shard, []string{"default"}
-	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", "", ""
+	o.HealthAddress = ""
+	o.MetricsAddress = ""
+	o.DebugAddress = ""
 	m, resource := must(manager.New(o)), corev1.SchemeGroupVersion.WithResource("configmaps")
 	setUp := func(scope *shared.Scope, q *controller.Queue) (manager.Controller, error) {
 		configMaps := shared.Namespaced[*corev1.ConfigMap](scope, resource, shared.Options{Sharded: true})

@@ -10,10 +10,20 @@ func TestRatios(t *testing.T) {
 		name                           string
 		numerators, denominators, want []float64
 	}{
-		{"each round is divided separately", []float64{6, 1, 4}, []float64{2, 4, 8}, []float64{3, 0.25, 0.5}},
-		{"a numerator is zero", []float64{0, 2}, []float64{4, 4}, []float64{0, 0.5}},
-		{"a denominator is zero", []float64{1, 2}, []float64{4, 0}, nil},
-		{"only one contender was measured", []float64{1, 2}, nil, nil},
+		{
+			name:         "each round is divided separately",
+			numerators:   []float64{6, 1, 4},
+			denominators: []float64{2, 4, 8},
+			want:         []float64{3, 0.25, 0.5},
+		},
+		{
+			name:         "a numerator is zero",
+			numerators:   []float64{0, 2},
+			denominators: []float64{4, 4},
+			want:         []float64{0, 0.5},
+		},
+		{name: "a denominator is zero", numerators: []float64{1, 2}, denominators: []float64{4, 0}, want: nil},
+		{name: "only one contender was measured", numerators: []float64{1, 2}, want: nil},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

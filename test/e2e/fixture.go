@@ -90,7 +90,10 @@ func NewFixture(t *testing.T, control *controlplane.ControlPlane) *Fixture {
 		T:            t,
 		ControlPlane: control,
 		Kube:         kubernetes.NewForConfigOrDie(control.Config()),
-		RouteOptions: applicationroute.Options{DefaultGateway: cache.NewObjectName("gateways", "public"), TLSSecrets: true},
+		RouteOptions: applicationroute.Options{
+			DefaultGateway: cache.NewObjectName("gateways", "public"),
+			TLSSecrets:     true,
+		},
 	}
 	f.UseNamespace(control.Namespace(t))
 	t.Cleanup(f.StopControllers)

@@ -66,8 +66,12 @@ metadata: {name: %[2]s}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: %[1]s, name: %[2]s}
 subjects: [{kind: User, name: %[2]s}]`, role, user)))
 		review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
-			User:               user,
-			ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: "default", Resource: "barriers", Verb: role},
+			User: user,
+			ResourceAttributes: &authorizationv1.ResourceAttributes{
+				Namespace: "default",
+				Resource:  "barriers",
+				Verb:      role,
+			},
 		}}
 		poll.Eventually(f, "a new "+role+" to allow a request", func() error {
 			response, err := f.Kube.AuthorizationV1().SubjectAccessReviews().Create(f.Context(), review, metav1.CreateOptions{})

@@ -27,7 +27,10 @@ func (f *Fixture) CreatePodOnKubelet(name string, kubelet http.HandlerFunc) {
 	f.Must(err)
 	pod, err := f.Kube.CoreV1().Pods(f.Namespace).Create(f.Context(), &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/part-of": "steadwatch"}},
-		Spec:       corev1.PodSpec{NodeName: node.Name, Containers: []corev1.Container{{Name: "controller", Image: "controller"}}},
+		Spec: corev1.PodSpec{
+			NodeName:   node.Name,
+			Containers: []corev1.Container{{Name: "controller", Image: "controller"}},
+		},
 	}, metav1.CreateOptions{})
 	f.Must(err)
 	pod.Status.Phase = corev1.PodRunning

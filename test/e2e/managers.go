@@ -47,7 +47,9 @@ func (f *Fixture) RunNamespaceManager(name string) string {
 	f.Helper()
 	o := manager.NewOptions(name, new(flag.FlagSet))
 	o.Config, o.LeaderElectionNamespace = f.ControlPlane.Config(), f.Namespace
-	o.HealthAddress, o.MetricsAddress, o.DebugAddress = "", FreeAddress(f), FreeAddress(f)
+	o.HealthAddress = ""
+	o.MetricsAddress = FreeAddress(f)
+	o.DebugAddress = FreeAddress(f)
 	o.LeaseDuration = longLeaseDuration
 	m, err := manager.New(o)
 	f.Must(err)
@@ -68,8 +70,12 @@ func (f *Fixture) RunNamespaceManager(name string) string {
 // namespace and with free ports.
 func (f *Fixture) ManagerOptions() *manager.Options {
 	o := manager.NewOptions("steadwatch", new(flag.FlagSet))
-	o.Config, o.Namespaces, o.LeaderElectionNamespace = f.ControlPlane.Config(), []string{f.Namespace}, f.Namespace
-	o.HealthAddress, o.MetricsAddress, o.DebugAddress = FreeAddress(f), FreeAddress(f), ""
+	o.Config = f.ControlPlane.Config()
+	o.Namespaces = []string{f.Namespace}
+	o.LeaderElectionNamespace = f.Namespace
+	o.HealthAddress = FreeAddress(f)
+	o.MetricsAddress = FreeAddress(f)
+	o.DebugAddress = ""
 	return o
 }
 

@@ -49,7 +49,9 @@ func (f *Fixture) KubeconfigOf(config *rest.Config) string {
 // so that benchmarks can use it.
 func StartProcess(t testing.TB, binary, namespace, kubeconfig string, env []string, flags ...string) *Process {
 	t.Helper()
-	health, metrics, debug := FreeAddress(t), FreeAddress(t), FreeAddress(t)
+	health := FreeAddress(t)
+	metrics := FreeAddress(t)
+	debug := FreeAddress(t)
 	defaults := []string{
 		"--kubeconfig=" + kubeconfig,
 		"--namespaces=" + namespace,
@@ -61,7 +63,9 @@ func StartProcess(t testing.TB, binary, namespace, kubeconfig string, env []stri
 		"-v=2",
 	}
 	p := StartProgram(t, binary, env, append(defaults, flags...)...)
-	p.HealthAddress, p.MetricsAddress, p.DebugAddress = health, metrics, debug
+	p.HealthAddress = health
+	p.MetricsAddress = metrics
+	p.DebugAddress = debug
 	return p
 }
 

@@ -142,8 +142,14 @@ func ParseConditions(generation int64, words string) (all []metav1.Condition) {
 		if reason == "" {
 			reason = kind
 		}
-		all = append(all, metav1.Condition{Type: kind, Status: metav1.ConditionStatus(status), Reason: reason, Message: "says " + reason,
-			ObservedGeneration: generation, LastTransitionTime: metav1.Now()})
+		all = append(all, metav1.Condition{
+			Type:               kind,
+			Status:             metav1.ConditionStatus(status),
+			Reason:             reason,
+			Message:            "says " + reason,
+			ObservedGeneration: generation,
+			LastTransitionTime: metav1.Now(),
+		})
 	}
 	return all
 }

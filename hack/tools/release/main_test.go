@@ -23,7 +23,8 @@ func TestVersionAndTag(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b.tag.TagStr() != wantTag || b.version != wantVersion {
-			t.Errorf("got the tag %s and the version %s, want %s and %s", b.tag.TagStr(), b.version, wantTag, wantVersion)
+			t.Errorf("got the tag %s and the version %s, want %s and %s",
+				b.tag.TagStr(), b.version, wantTag, wantVersion)
 		}
 	}
 

@@ -58,30 +58,138 @@ func TestPortsAndTheReadinessProbeFollowTheSpec(t *testing.T) {
 		wantService   string // port->targetPort
 		wantProbe     string // the port of the readiness probe
 	}{
-		"default":                  {``, []int32{8080}, "8080->http", "8080"},
-		"port":                     {`port: 81`, []int32{81}, "81->http", "81"},
-		"another Service port":     {`ports: [{port: 80, targetPort: http}]`, []int32{8080}, "80->http", "8080"},
-		"template without ports":   {template(), []int32{8080}, "8080->http", "8080"},
-		"first port":               {template(admin), []int32{9000}, "9000->admin", "9000"},
-		"http is preferred":        {template(admin, http), []int32{9000, 3000}, "3000->http", "3000"},
-		"unnamed port":             {template(unnamed), []int32{5}, "5->5", "5"},
-		"UDP is not exposed":       {template(udp, admin), []int32{5, 9000}, "9000->admin", "9000"},
-		"port is added":            {`port: 81, ` + template(admin), []int32{9000, 81}, "81->http", "81"},
-		"port is already declared": {`port: 9000, ` + template(admin), []int32{9000}, "9000->admin", "9000"},
-		"template and ports":       {`ports: [{port: 80}], ` + template(), nil, "80->80", "80"},
+		"default": {
+			spec:          ``,
+			wantContainer: []int32{8080},
+			wantService:   "8080->http",
+			wantProbe:     "8080",
+		},
+		"port": {
+			spec:          `port: 81`,
+			wantContainer: []int32{81},
+			wantService:   "81->http",
+			wantProbe:     "81",
+		},
+		"another Service port": {
+			spec:          `ports: [{port: 80, targetPort: http}]`,
+			wantContainer: []int32{8080},
+			wantService:   "80->http",
+			wantProbe:     "8080",
+		},
+		"template without ports": {
+			spec:          template(),
+			wantContainer: []int32{8080},
+			wantService:   "8080->http",
+			wantProbe:     "8080",
+		},
+		"first port": {
+			spec:          template(admin),
+			wantContainer: []int32{9000},
+			wantService:   "9000->admin",
+			wantProbe:     "9000",
+		},
+		"http is preferred": {
+			spec:          template(admin, http),
+			wantContainer: []int32{9000, 3000},
+			wantService:   "3000->http",
+			wantProbe:     "3000",
+		},
+		"unnamed port": {
+			spec:          template(unnamed),
+			wantContainer: []int32{5},
+			wantService:   "5->5",
+			wantProbe:     "5",
+		},
+		"UDP is not exposed": {
+			spec:          template(udp, admin),
+			wantContainer: []int32{5, 9000},
+			wantService:   "9000->admin",
+			wantProbe:     "9000",
+		},
+		"port is added": {
+			spec:          `port: 81, ` + template(admin),
+			wantContainer: []int32{9000, 81},
+			wantService:   "81->http",
+			wantProbe:     "81",
+		},
+		"port is already declared": {
+			spec:          `port: 9000, ` + template(admin),
+			wantContainer: []int32{9000},
+			wantService:   "9000->admin",
+			wantProbe:     "9000",
+		},
+		"template and ports": {
+			spec:          `ports: [{port: 80}], ` + template(),
+			wantContainer: nil,
+			wantService:   "80->80",
+			wantProbe:     "80",
+		},
 
-		"image and ports":                 {`ports: [{port: 80}]`, []int32{8080}, "80->80", "80"},
-		"http and a template without it":  {toHTTP + template(), []int32{8080}, "80->http", "8080"},
-		"http and a template with it":     {toHTTP + template(admin, http), []int32{9000, 3000}, "80->http", "3000"},
-		"http and an unnamed port":        {toHTTP + template(unnamed), []int32{5}, "80->5", "5"},
-		"http and a port of another name": {toHTTP + template(admin), []int32{9000}, "80->9000", "9000"},
-		"http is in a sidecar":            {toHTTP + sidecar(`ports: [`+http+`]`), nil, "80->http", "3000"},
-		"a name that nobody declares":     {`ports: [{port: 80, targetPort: web}]`, []int32{8080}, "80->web", "web"},
-		"UDP comes first":                 {`ports: [{port: 53, protocol: UDP}, {port: 81}]`, []int32{8080}, "53->53 81->81", "81"},
-		"only UDP":                        {`ports: [{port: 53, protocol: UDP}]`, []int32{8080}, "53->53", ""},
-		"a sidecar has a probe":           {sidecar(`readinessProbe: {exec: {}}`), []int32{8080}, "8080->http", ""},
+		"image and ports": {
+			spec:          `ports: [{port: 80}]`,
+			wantContainer: []int32{8080},
+			wantService:   "80->80",
+			wantProbe:     "80",
+		},
+		"http and a template without it": {
+			spec:          toHTTP + template(),
+			wantContainer: []int32{8080},
+			wantService:   "80->http",
+			wantProbe:     "8080",
+		},
+		"http and a template with it": {
+			spec:          toHTTP + template(admin, http),
+			wantContainer: []int32{9000, 3000},
+			wantService:   "80->http",
+			wantProbe:     "3000",
+		},
+		"http and an unnamed port": {
+			spec:          toHTTP + template(unnamed),
+			wantContainer: []int32{5},
+			wantService:   "80->5",
+			wantProbe:     "5",
+		},
+		"http and a port of another name": {
+			spec:          toHTTP + template(admin),
+			wantContainer: []int32{9000},
+			wantService:   "80->9000",
+			wantProbe:     "9000",
+		},
+		"http is in a sidecar": {
+			spec:          toHTTP + sidecar(`ports: [`+http+`]`),
+			wantContainer: nil,
+			wantService:   "80->http",
+			wantProbe:     "3000",
+		},
+		"a name that nobody declares": {
+			spec:          `ports: [{port: 80, targetPort: web}]`,
+			wantContainer: []int32{8080},
+			wantService:   "80->web",
+			wantProbe:     "web",
+		},
+		"UDP comes first": {
+			spec:          `ports: [{port: 53, protocol: UDP}, {port: 81}]`,
+			wantContainer: []int32{8080},
+			wantService:   "53->53 81->81",
+			wantProbe:     "81",
+		},
+		"only UDP": {
+			spec:          `ports: [{port: 53, protocol: UDP}]`,
+			wantContainer: []int32{8080},
+			wantService:   "53->53",
+			wantProbe:     "",
+		},
+		"a sidecar has a probe": {
+			spec:          sidecar(`readinessProbe: {exec: {}}`),
+			wantContainer: []int32{8080},
+			wantService:   "8080->http",
+			wantProbe:     "",
+		},
 		"a second container has a probe": {
-			`template: {spec: {containers: [{}, {readinessProbe: {exec: {}}}]}}`, []int32{8080}, "8080->http", "",
+			spec:          `template: {spec: {containers: [{}, {readinessProbe: {exec: {}}}]}}`,
+			wantContainer: []int32{8080},
+			wantService:   "8080->http",
+			wantProbe:     "",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -208,7 +316,13 @@ template:
     - configMap: {name: volume}
     - projected: {sources: [{configMap: {name: projected}}]}`)
 
-	want := map[string]bool{"also-optional": true, "env-from": true, "optional-key": false, "volume": true, "projected": true}
+	want := map[string]bool{
+		"also-optional": true,
+		"env-from":      true,
+		"optional-key":  false,
+		"volume":        true,
+		"projected":     true,
+	}
 	if diff := cmp.Diff(want, configMapRefs(app)); diff != "" {
 		t.Errorf("whether each ConfigMap is required (-want +got):\n%s", diff)
 	}

@@ -28,7 +28,8 @@ func TestDrainTakesItsTimeoutWhateverTheAPIServersClockSays(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				app, start := newApp(""), time.Now()
-				app.DeletionTimestamp, app.Finalizers = new(metav1.NewTime(start.Add(-test.deletedAgo))), []string{v1alpha1.Finalizer}
+				app.DeletionTimestamp = new(metav1.NewTime(start.Add(-test.deletedAgo)))
+				app.Finalizers = []string{v1alpha1.Finalizer}
 				deployment := &appsv1.Deployment{
 					ObjectMeta: metav1.ObjectMeta{Namespace: app.Namespace, Name: app.Name,
 						OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(app, kind)}},

@@ -11,7 +11,12 @@ func TestOnlyProgressIsBatched(t *testing.T) {
 	rolling := &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Generation: 2, ResourceVersion: "1"},
 		Spec:       appsv1.DeploymentSpec{Replicas: new(int32(3))},
-		Status:     appsv1.DeploymentStatus{ObservedGeneration: 2, Replicas: 3, UpdatedReplicas: 3, AvailableReplicas: 1},
+		Status: appsv1.DeploymentStatus{
+			ObservedGeneration: 2,
+			Replicas:           3,
+			UpdatedReplicas:    3,
+			AvailableReplicas:  1,
+		},
 	}
 	condition := func(c appsv1.DeploymentCondition) func(*appsv1.Deployment) {
 		return func(d *appsv1.Deployment) { d.Status.Conditions = []appsv1.DeploymentCondition{c} }

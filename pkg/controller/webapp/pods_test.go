@@ -127,7 +127,10 @@ func (f *podFixture) pass(d time.Duration) (lists []time.Time, writes int) {
 	synctest.Wait()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	lists, writes, f.lists, f.writes = f.lists, f.writes, nil, 0
+	lists = f.lists
+	writes = f.writes
+	f.lists = nil
+	f.writes = 0
 	return lists, writes
 }
 
@@ -187,7 +190,8 @@ func TestCauseIsWrittenOnlyWhenItChanges(t *testing.T) {
 		} {
 			step.do()
 			if lists, writes := f.pass(time.Minute); len(lists) == 0 || len(lists) > 4 || writes > 0 {
-				t.Errorf("%s: got %d lists and %d writes in a minute, want 1 to 4 and none", step.name, len(lists), writes)
+				t.Errorf("%s: got %d lists and %d writes in a minute, want 1 to 4 and none",
+					step.name, len(lists), writes)
 			}
 		}
 

@@ -80,7 +80,12 @@ func TestRejectedPodsAreDegradedOnlyIfThatIsPermanent(t *testing.T) {
 	stateFor := func(message string, more ...appsv1.DeploymentCondition) status.State {
 		d := parse[*appsv1.Deployment](`{spec: {replicas: 2}}`)
 		d.Status.Conditions = append(more,
-			appsv1.DeploymentCondition{Type: "ReplicaFailure", Status: "True", Reason: "FailedCreate", Message: message})
+			appsv1.DeploymentCondition{
+				Type:    "ReplicaFailure",
+				Status:  "True",
+				Reason:  "FailedCreate",
+				Message: message,
+			})
 		return rolloutState(d, "")
 	}
 	for cause, want := range map[string]func(reason, message string) status.State{

@@ -58,7 +58,8 @@ func checkInformerLike(t *testing.T, config *rest.Config, resource schema.GroupV
 		t.Fatal(err)
 	}
 	withVersion := rest.CopyConfig(config)
-	withVersion.GroupVersion, withVersion.NegotiatedSerializer = new(resource.GroupVersion()), scheme.Codecs.WithoutConversion()
+	withVersion.GroupVersion = new(resource.GroupVersion())
+	withVersion.NegotiatedSerializer = scheme.Codecs.WithoutConversion()
 	withVersion.APIPath = dynamic.LegacyAPIPathResolverFunc(resource.GroupVersion().WithKind(""))
 	client, err := rest.RESTClientFor(withVersion)
 	if err != nil {
@@ -77,7 +78,8 @@ func checkInformerLike(t *testing.T, config *rest.Config, resource schema.GroupV
 			got.Resource(), got.Namespace(), got.ListOptions(), resource, want.Namespace(), want.ListOptions())
 	}
 	if _, err := newInformerFor(lw, &rest.Config{Host: "https://another.cluster"}, &testapi.Widget{}, informer.Options{}); err == nil {
-		t.Errorf("%s over %s: got an informer for the config of another cluster, want an error", config.Host, config.NextProtos)
+		t.Errorf("%s over %s: got an informer for the config of another cluster, want an error",
+			config.Host, config.NextProtos)
 	}
 }
 

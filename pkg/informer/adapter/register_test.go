@@ -45,11 +45,12 @@ func TestRegisterRefusesTheResourceOfAnotherType(t *testing.T) {
 
 		err := Register(factory, &rest.Config{}, test.example, test.resource, informer.Options{Monitor: monitor})
 
-		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+		if (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%T for %v: got the error %v, want %q", test.example, test.resource, err, test.want)
 		}
 		if added := *fieldOf[map[reflect.Type]cache.SharedIndexInformer](factory, "informers"); err != nil && len(added) > 0 {
-			t.Errorf("%T for %v: got the informers %v in the factory, want none after an error", test.example, test.resource, added)
+			t.Errorf("%T for %v: got the informers %v in the factory, want none after an error",
+				test.example, test.resource, added)
 		}
 	}
 }
@@ -64,18 +65,41 @@ func TestRegisterNeverCachesMoreThanTheFactoryWould(t *testing.T) {
 		wantErr       string
 	}{
 		{name: "no restriction", example: &corev1.Pod{}},
-		{name: "those of the factory", example: &corev1.Pod{}, factory: scope{"a", "b=c", "d=e"}, want: scope{"a", "b=c", "d=e"}},
-		{name: "those of the options", example: &corev1.Pod{}, into: scope{"a", "b=c", "d=e"}, want: scope{"a", "b=c", "d=e"}},
 		{
-			name: "both", example: &corev1.Pod{},
-			factory: scope{"a", "b in (c, d)", "e=f"}, into: scope{"a", "!g", "h=i"}, want: scope{"a", "b in (c, d),!g", "e=f,h=i"},
+			name:    "those of the factory",
+			example: &corev1.Pod{},
+			factory: scope{"a", "b=c", "d=e"},
+			want:    scope{"a", "b=c", "d=e"},
 		},
-		{name: "a cluster-scoped kind", example: &corev1.Node{}, factory: scope{"a", "b=c", ""}, want: scope{"", "b=c", ""}},
+		{
+			name:    "those of the options",
+			example: &corev1.Pod{},
+			into:    scope{"a", "b=c", "d=e"},
+			want:    scope{"a", "b=c", "d=e"},
+		},
+		{
+			name:    "both",
+			example: &corev1.Pod{},
+			factory: scope{"a", "b in (c, d)", "e=f"},
+			into:    scope{"a", "!g", "h=i"},
+			want:    scope{"a", "b in (c, d),!g", "e=f,h=i"},
+		},
+		{
+			name:    "a cluster-scoped kind",
+			example: &corev1.Node{},
+			factory: scope{"a", "b=c", ""},
+			want:    scope{"", "b=c", ""},
+		},
 		{
 			name: "the same with the namespace repeated", example: &corev1.Node{},
 			factory: scope{Namespace: "a"}, into: scope{Namespace: "a"},
 		},
-		{name: "an escaped comma", example: &corev1.Pod{}, factory: scope{Fields: `a=b\,`}, want: scope{Fields: `a=b\,`}},
+		{
+			name:    "an escaped comma",
+			example: &corev1.Pod{},
+			factory: scope{Fields: `a=b\,`},
+			want:    scope{Fields: `a=b\,`},
+		},
 		{
 			name: "two namespaces", example: &corev1.Pod{}, factory: scope{Namespace: "a"}, into: scope{Namespace: "b"},
 			wantErr: `the factory watches namespace "a", but Options.Namespace is "b": leave Options.Namespace unset`,
@@ -87,7 +111,11 @@ func TestRegisterNeverCachesMoreThanTheFactoryWould(t *testing.T) {
 				informers.WithTweakListOptions(func(o *metav1.ListOptions) {
 					o.LabelSelector, o.FieldSelector = test.factory.Labels, test.factory.Fields
 				}))
-			o := informer.Options{Namespace: test.into.Namespace, LabelSelector: test.into.Labels, FieldSelector: test.into.Fields}
+			o := informer.Options{
+				Namespace:     test.into.Namespace,
+				LabelSelector: test.into.Labels,
+				FieldSelector: test.into.Fields,
+			}
 
 			resource := pods
 			if _, isNode := test.example.(*corev1.Node); isNode {

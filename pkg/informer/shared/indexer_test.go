@@ -33,7 +33,9 @@ func TestIndexerSpansNamespaces(t *testing.T) {
 	store := unstartedConfigMaps(t).GetIndexer()
 	lister := corelisters.NewConfigMapLister(store)
 
-	inA, inB, gone := configMap("a", "x", "1"), configMap("b", "y", "9"), configMap("b", "gone", "8")
+	inA := configMap("a", "x", "1")
+	inB := configMap("b", "y", "9")
+	gone := configMap("b", "gone", "8")
 	undecodable := &informer.UndecodableError{PartialObjectMetadata: metav1.PartialObjectMetadata{ObjectMeta: gone.ObjectMeta}}
 	err := errors.Join(
 		store.Replace([]any{inA, gone}, "5"),

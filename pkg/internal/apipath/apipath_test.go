@@ -15,19 +15,29 @@ var (
 func TestParse(t *testing.T) {
 	namedStatus := schema.GroupVersionResource{Group: "example.com", Version: "v2", Resource: "status"}
 	for path, want := range map[string]Path{
-		"/api/v1/pods":                                   {Resource: pods},
-		"/api/v1/namespaces/n/pods":                      {Resource: pods, Namespace: "n"},
-		"/api/v1/namespaces/n/pods/p":                    {Resource: pods, Namespace: "n", Name: "p"},
-		"/api/v1/namespaces/n/pods/status":               {Resource: pods, Namespace: "n", Name: "status"},
-		"/api/v1/namespaces/n/pods/p/eviction":           {Resource: pods, Namespace: "n", Name: "p", Subresource: "eviction"},
-		"/api/v1/namespaces":                             {Resource: namespaces},
-		"/api/v1/namespaces/n":                           {Resource: namespaces, Name: "n"},
-		"/api/v1/namespaces/status":                      {Resource: namespaces, Name: "status"},
-		"/api/v1/namespaces/n/status":                    {Resource: namespaces, Name: "n", Subresource: "status"},
-		"/api/v1/namespaces/n/finalize":                  {Resource: namespaces, Name: "n", Subresource: "finalize"},
-		"/apis/apps/v1/deployments":                      {Resource: deployments},
-		"/apis/apps/v1/namespaces/n/deployments/d/scale": {Resource: deployments, Namespace: "n", Name: "d", Subresource: "scale"},
-		"/apis/example.com/v2/namespaces/n/status":       {Resource: namedStatus, Namespace: "n"},
+		"/api/v1/pods":                     {Resource: pods},
+		"/api/v1/namespaces/n/pods":        {Resource: pods, Namespace: "n"},
+		"/api/v1/namespaces/n/pods/p":      {Resource: pods, Namespace: "n", Name: "p"},
+		"/api/v1/namespaces/n/pods/status": {Resource: pods, Namespace: "n", Name: "status"},
+		"/api/v1/namespaces/n/pods/p/eviction": {
+			Resource:    pods,
+			Namespace:   "n",
+			Name:        "p",
+			Subresource: "eviction",
+		},
+		"/api/v1/namespaces":            {Resource: namespaces},
+		"/api/v1/namespaces/n":          {Resource: namespaces, Name: "n"},
+		"/api/v1/namespaces/status":     {Resource: namespaces, Name: "status"},
+		"/api/v1/namespaces/n/status":   {Resource: namespaces, Name: "n", Subresource: "status"},
+		"/api/v1/namespaces/n/finalize": {Resource: namespaces, Name: "n", Subresource: "finalize"},
+		"/apis/apps/v1/deployments":     {Resource: deployments},
+		"/apis/apps/v1/namespaces/n/deployments/d/scale": {
+			Resource:    deployments,
+			Namespace:   "n",
+			Name:        "d",
+			Subresource: "scale",
+		},
+		"/apis/example.com/v2/namespaces/n/status": {Resource: namedStatus, Namespace: "n"},
 
 		// Parse rejects these paths.
 		"":                         {},

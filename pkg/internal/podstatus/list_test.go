@@ -38,7 +38,8 @@ func TestLargeListIsReadOnlyUpToTheLimit(t *testing.T) {
 	problems, err := Problems(t.Context(), serve(body), "prod", "")
 
 	if want := maxListBytes / podBytes; err != nil || len(problems) != want {
-		t.Errorf("got %d problems and the error %v, want one for each of the %d complete pods", len(problems), err, want)
+		t.Errorf("got %d problems and the error %v, want one for each of the %d complete pods",
+			len(problems), err, want)
 	}
 	if read := int(body.Size()) - body.Len(); read > maxListBytes {
 		t.Errorf("read %d bytes, want at most %d", read, maxListBytes)

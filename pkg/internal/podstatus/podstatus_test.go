@@ -47,7 +47,11 @@ func TestSummaryStaysTheSameWhileACauseLasts(t *testing.T) {
 				want.Command = "kubectl logs web-1 -n prod -c " + cause.Logs + " --previous"
 			}
 			for i, status := range cause.Statuses {
-				pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web-1"}, Spec: cause.Spec, Status: status}
+				pod := corev1.Pod{
+					ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "web-1"},
+					Spec:       cause.Spec,
+					Status:     status,
+				}
 				got := problemsOf(t, pod)
 				if diff := cmp.Diff([]Problem{want}, got, cmpopts.IgnoreFields(Problem{}, "Detail")); diff != "" {
 					t.Errorf("status %d (-want +got):\n%s", i, diff)

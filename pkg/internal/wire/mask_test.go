@@ -117,7 +117,8 @@ func testMaskAgreesWithTrimming(t *testing.T, rounds int) {
 			trim(reflect.ValueOf(want), "", paths)
 			// JSON does not distinguish between an empty list and a missing one.
 			if !reflect.DeepEqual(got, want) && (form != "JSON" || !equality.Semantic.DeepEqual(got, want)) {
-				t.Fatalf("%v from %s with %q: got a difference (-want +got):\n%s", objectType, form, paths, diff.Diff(want, got))
+				t.Fatalf("%v from %s with %q: got a difference (-want +got):\n%s",
+					objectType, form, paths, diff.Diff(want, got))
 			}
 		}
 	}
@@ -250,7 +251,8 @@ func TestMaskOmits(t *testing.T) {
 		"metadata.annotations.a":          true,
 	} {
 		if got := mask.Omits(pod, path); got != want || Mask(nil).Omits(pod, path) {
-			t.Errorf("%s: got %t, and %t without a Mask, want %t and false", path, got, Mask(nil).Omits(pod, path), want)
+			t.Errorf("%s: got %t, and %t without a Mask, want %t and false",
+				path, got, Mask(nil).Omits(pod, path), want)
 		}
 	}
 }

@@ -100,7 +100,8 @@ func TestEdgeCasesAgreeWithClientGo(t *testing.T) {
 				return
 			}
 			if err.Name != "w" || err.UID != "u" || err.ResourceVersion != "7" {
-				t.Errorf("got the name %q, UID %q and version %q in the error, want w, u and 7", err.Name, err.UID, err.ResourceVersion)
+				t.Errorf("got the name %q, UID %q and version %q in the error, want w, u and 7",
+					err.Name, err.UID, err.ResourceVersion)
 			}
 			if err.Field == "" || err.Reason == "" {
 				t.Errorf("got the field %q and the reason %q, want both set", err.Field, err.Reason)

@@ -20,14 +20,28 @@ func TestReadListAcceptsOnlyCompleteLists(t *testing.T) {
 		wantItems int
 		wantErr   bool
 	}{
-		{name: "items before metadata", body: `{"kind":"L","items":[` + item + `, ` + item + ` ],` + metadata + `}`, wantItems: 2},
+		{
+			name:      "items before metadata",
+			body:      `{"kind":"L","items":[` + item + `, ` + item + ` ],` + metadata + `}`,
+			wantItems: 2,
+		},
 		{name: "empty items", body: `{"kind":"L",` + metadata + `,"items":[]}`},
 		{name: "null items", body: `{"kind":"L",` + metadata + `,"items":null}`},
 		{name: "null items before metadata", body: `{"kind":"L","items":null,` + metadata + `}`},
 		{name: "no items", body: `{"kind":"L",` + metadata + `}`},
-		{name: "cut within an item", body: `{"kind":"L",` + metadata + `,"items":[` + item + `,{"a"`, wantItems: 1, wantErr: true},
+		{
+			name:      "cut within an item",
+			body:      `{"kind":"L",` + metadata + `,"items":[` + item + `,{"a"`,
+			wantItems: 1,
+			wantErr:   true,
+		},
 		{name: "cut after an item", body: `{"kind":"L",` + metadata + `,"items":[` + item, wantErr: true},
-		{name: "cut after the items", body: `{"kind":"L",` + metadata + `,"items":[` + item + `]`, wantItems: 1, wantErr: true},
+		{
+			name:      "cut after the items",
+			body:      `{"kind":"L",` + metadata + `,"items":[` + item + `]`,
+			wantItems: 1,
+			wantErr:   true,
+		},
 		{name: "empty object", body: `{}`, wantErr: true},
 		{name: "empty body", body: ``, wantErr: true},
 		{name: "array", body: `[]`, wantErr: true},
@@ -62,7 +76,9 @@ func TestWatchEndsWithEOF(t *testing.T) {
 func TestIdentityMatchesTheGeneratedEncoding(t *testing.T) {
 	want := metav1.ObjectMeta{Namespace: "prod", Name: "web", UID: "u", ResourceVersion: "7"}
 	whole := metav1.PartialObjectMetadata{ObjectMeta: want}
-	whole.GenerateName, whole.Generation, whole.Labels = "w", 3, map[string]string{"a": "b"}
+	whole.GenerateName = "w"
+	whole.Generation = 3
+	whole.Labels = map[string]string{"a": "b"}
 	data, err := whole.Marshal()
 	if err != nil {
 		t.Fatal(err)

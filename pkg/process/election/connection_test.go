@@ -72,13 +72,13 @@ func TestOnlyAFailureOfTheServerClosesTheConnectionOfALeaseRequest(t *testing.T)
 		cancelAfter time.Duration
 		wantClosed  bool
 	}{
-		{"no response", noResponse, time.Minute, true},
-		{"no body", noBody, time.Minute, true},
-		{"500", status(http.StatusInternalServerError), time.Minute, true},
-		{"504", status(http.StatusGatewayTimeout), time.Minute, true},
-		{"403", status(http.StatusForbidden), time.Minute, false},
-		{"429", status(http.StatusTooManyRequests), time.Minute, false},
-		{"canceled by the caller", noResponse, time.Second, false},
+		{name: "no response", server: noResponse, cancelAfter: time.Minute, wantClosed: true},
+		{name: "no body", server: noBody, cancelAfter: time.Minute, wantClosed: true},
+		{name: "500", server: status(http.StatusInternalServerError), cancelAfter: time.Minute, wantClosed: true},
+		{name: "504", server: status(http.StatusGatewayTimeout), cancelAfter: time.Minute, wantClosed: true},
+		{name: "403", server: status(http.StatusForbidden), cancelAfter: time.Minute, wantClosed: false},
+		{name: "429", server: status(http.StatusTooManyRequests), cancelAfter: time.Minute, wantClosed: false},
+		{name: "canceled by the caller", server: noResponse, cancelAfter: time.Second, wantClosed: false},
 	}
 	clients := map[string]func(context.Context, *testing.T, http.RoundTripper){
 		"election": func(ctx context.Context, t *testing.T, server http.RoundTripper) {

@@ -134,7 +134,8 @@ func TestLeaderThatCannotRenewStopsAtTheDeadlineAndDoesNotRelease(t *testing.T) 
 		}
 		stop()
 		if got, want := lock.record.HolderIdentity, lock.Identity(); got != want {
-			t.Errorf("got the holder %q, want %q: the Lease may be another's by now, and must not be released", got, want)
+			t.Errorf("got the holder %q, want %q: the Lease may be another's by now, and must not be released",
+				got, want)
 		}
 	})
 }
@@ -200,11 +201,27 @@ func TestNewNamesTheInvalidOption(t *testing.T) {
 	}{
 		"the shortest Lease": {options: Options{Lease: testLease, LeaseDuration: MinLeaseDuration}},
 		"disabled":           {options: Options{Disabled: true}},
-		"no namespace":       {options: Options{Lease: cache.ObjectName{Name: "test"}}, want: `Options.Lease is "test"`},
-		"no name":            {options: Options{Lease: cache.ObjectName{Namespace: "system"}}, want: `Options.Lease is "system/"`},
-		"too short":          {options: Options{Lease: testLease, LeaseDuration: 4 * time.Second}, want: "Options.LeaseDuration is 4s"},
-		"a fraction":         {options: Options{Lease: testLease, LeaseDuration: 5900 * time.Millisecond}, want: "want whole seconds"},
-		"an invalid config":  {config: rest.Config{Host: "http://a b"}, options: Options{Lease: testLease}, want: "host must be a URL"},
+		"no namespace": {
+			options: Options{Lease: cache.ObjectName{Name: "test"}},
+			want:    `Options.Lease is "test"`,
+		},
+		"no name": {
+			options: Options{Lease: cache.ObjectName{Namespace: "system"}},
+			want:    `Options.Lease is "system/"`,
+		},
+		"too short": {
+			options: Options{Lease: testLease, LeaseDuration: 4 * time.Second},
+			want:    "Options.LeaseDuration is 4s",
+		},
+		"a fraction": {
+			options: Options{Lease: testLease, LeaseDuration: 5900 * time.Millisecond},
+			want:    "want whole seconds",
+		},
+		"an invalid config": {
+			config:  rest.Config{Host: "http://a b"},
+			options: Options{Lease: testLease},
+			want:    "host must be a URL",
+		},
 	} {
 		_, err := New(&test.config, test.options)
 		testapi.CheckError(t, name, err, test.want)

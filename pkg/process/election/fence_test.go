@@ -41,8 +41,15 @@ func newFencedElector(t *testing.T, leases http.RoundTripper) *fencedElector {
 	e.config.Wrap(fence.RejectNonLeaderWrites)
 	var err error
 	e.LeaderElector, err = leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
-		Lock: fence, LeaseDuration: leaseDuration, RenewDeadline: renewDeadline, RetryPeriod: retryPeriod, ReleaseOnCancel: true,
-		Callbacks: leaderelection.LeaderCallbacks{OnStartedLeading: func(context.Context) { e.terms.Add(1) }, OnStoppedLeading: func() {}},
+		Lock:            fence,
+		LeaseDuration:   leaseDuration,
+		RenewDeadline:   renewDeadline,
+		RetryPeriod:     retryPeriod,
+		ReleaseOnCancel: true,
+		Callbacks: leaderelection.LeaderCallbacks{
+			OnStartedLeading: func(context.Context) { e.terms.Add(1) },
+			OnStoppedLeading: func() {},
+		},
 	})
 	if err != nil {
 		t.Fatal(err)

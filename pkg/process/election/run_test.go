@@ -268,7 +268,11 @@ func TestOnlyALeaderThatHasJustFailedItsLivenessProbeDelaysItsExit(t *testing.T)
 		{reason: "a rollout"},
 		{reason: "a rollout long after a failure", failedAgo: time.Minute},
 		{reason: "a standby has nothing to hand over", isStandby: true, failedAgo: time.Second},
-		{reason: "there is no standby without leader election", options: Options{Disabled: true}, failedAgo: time.Second},
+		{
+			reason:    "there is no standby without leader election",
+			options:   Options{Disabled: true},
+			failedAgo: time.Second,
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			server := testapi.NewServer()

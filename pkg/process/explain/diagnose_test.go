@@ -74,13 +74,23 @@ func TestDiagnoseStatus(t *testing.T) {
 		{
 			name: "no conditions",
 			app:  webApp("web"),
-			want: diagnosis{Verdict: converged, Stage: atStatus, Why: "the controller has nothing left to do", Do: doNothing},
+			want: diagnosis{
+				Verdict: converged,
+				Stage:   atStatus,
+				Why:     "the controller has nothing left to do",
+				Do:      doNothing,
+			},
 		},
 		{
 			name:  "no conditions, requeued periodically",
 			app:   webApp("web"),
 			entry: requeued(""),
-			want:  diagnosis{Verdict: converged, Stage: atStatus, Why: "the controller has nothing left to do", Do: doNothing},
+			want: diagnosis{
+				Verdict: converged,
+				Stage:   atStatus,
+				Why:     "the controller has nothing left to do",
+				Do:      doNothing,
+			},
 		},
 		{
 			name:  "no conditions, requeued with a reason",
@@ -247,19 +257,29 @@ func TestDiagnoseLoop(t *testing.T) {
 		"Make sure that only one of the two": {controller.Loop{Trigger: changed}, blocked},
 		"The controller itself may be":       {controller.Loop{Trigger: controller.Trigger{Type: "deleted"}}, blocked},
 	} {
-		last := controller.Outcome{Type: controller.OutcomeSuccess, Reason: "hot loop", Loop: &test.loop, ConsecutiveFailures: 1}
+		last := controller.Outcome{
+			Type:                controller.OutcomeSuccess,
+			Reason:              "hot loop",
+			Loop:                &test.loop,
+			ConsecutiveFailures: 1,
+		}
 
 		got := diagnoseWebApp(webApp("web", ready), controller.Entry{State: controller.StateDelayed, Last: last})
 
 		if got.Verdict != test.want || got.Why != "hot loop" || !strings.HasPrefix(got.Do, advice) {
-			t.Errorf("got %+v, want the verdict %s, the reason of the outcome, and the advice %q", got, test.want, advice)
+			t.Errorf("got %+v, want the verdict %s, the reason of the outcome, and the advice %q",
+				got, test.want, advice)
 		}
 	}
 }
 
 func TestDiagnoseReconcileThatIgnoresItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // the cause has a duration in seconds
-		entry := controller.Entry{State: controller.StateProcessing, Since: time.Now(), Due: time.Now().Add(15 * time.Minute)}
+		entry := controller.Entry{
+			State: controller.StateProcessing,
+			Since: time.Now(),
+			Due:   time.Now().Add(15 * time.Minute),
+		}
 		time.Sleep(time.Hour)
 
 		want := diagnosis{
@@ -284,8 +304,11 @@ func TestDiagnoseCaches(t *testing.T) {
 		want    diagnosis
 	}{
 		{
-			name:    "a stale cache is named, without the URL of the request",
-			watches: []informer.Status{{Resource: "webapps"}, {Resource: "services", Err: errors.New(`Get "https://apiserver": EOF`)}},
+			name: "a stale cache is named, without the URL of the request",
+			watches: []informer.Status{
+				{Resource: "webapps"},
+				{Resource: "services", Err: errors.New(`Get "https://apiserver": EOF`)},
+			},
 			want: diagnosis{
 				Verdict: broken, Stage: atWatch,
 				Why: "the cache of services is stale: EOF",
@@ -295,11 +318,19 @@ func TestDiagnoseCaches(t *testing.T) {
 		{
 			name:    "an event handler has failed for the object",
 			watches: []informer.Status{{Resource: "webapps", Failed: map[cache.ObjectName]string{key: "panic"}}},
-			want:    diagnosis{Verdict: broken, Stage: atCache, Why: "its changes might not be enqueued: panic", Do: doReadLog},
+			want: diagnosis{
+				Verdict: broken,
+				Stage:   atCache,
+				Why:     "its changes might not be enqueued: panic",
+				Do:      doReadLog,
+			},
 		},
 		{
-			name:    "the namespace is not watched",
-			watches: []informer.Status{{Resource: "webapps", Namespace: "test", Err: errors.New("forbidden")}, {Resource: "nodes"}},
+			name: "the namespace is not watched",
+			watches: []informer.Status{
+				{Resource: "webapps", Namespace: "test", Err: errors.New("forbidden")},
+				{Resource: "nodes"},
+			},
 			want: diagnosis{
 				Verdict: unknown, Stage: atWatch,
 				Why: "this controller does not watch namespace prod",
@@ -358,7 +389,10 @@ func TestConvergedAndProgressingNeedEvidence(t *testing.T) {
 		app := webApp("web")
 		app.Generation, app.Status.ObservedGeneration = 2, test.observed
 		key := cache.ObjectName{Name: "web"}
-		s := &snapshot{needsReconcile: test.needsReconcile, entries: map[cache.ObjectName]controller.Entry{key: {State: test.state}}}
+		s := &snapshot{
+			needsReconcile: test.needsReconcile,
+			entries:        map[cache.ObjectName]controller.Entry{key: {State: test.state}},
+		}
 		s.queue = stall.NewQueueState(time.Now(), controller.Options{Workers: 1, ReconcileTimeout: time.Minute}, nil, nil)
 		if got := s.diagnose(key, app, diagnosis{}); got.Verdict != test.want {
 			t.Errorf("%s: got %s (%s), want %s", name, got.Verdict, got.Why, test.want)

@@ -39,7 +39,12 @@ func TestExplainAcceptsACacheThatOvertakesTheResponse(t *testing.T) {
 		}
 		f = start(t, setup{cached: []any{app}, live: map[string]any{webPath: updateCache}})
 
-		checkDiagnosis(t, f.explainWeb(t), diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing})
+		checkDiagnosis(t, f.explainWeb(t), diagnosis{
+			Verdict: converged,
+			Stage:   atStatus,
+			Why:     ready.Message,
+			Do:      doNothing,
+		})
 	})
 }
 
@@ -95,8 +100,11 @@ func TestExplainComparesTheCacheWithTheAPIServer(t *testing.T) {
 			},
 		},
 		{
-			name:  "the label selector excludes the object",
-			setup: setup{options: informer.Options{LabelSelector: "team=shop"}, live: map[string]any{webPath: readyApp}},
+			name: "the label selector excludes the object",
+			setup: setup{
+				options: informer.Options{LabelSelector: "team=shop"},
+				live:    map[string]any{webPath: readyApp},
+			},
 			want: diagnosis{
 				Verdict: unknown, Stage: atCache,
 				Why: "the object exists, but does not match this controller's selectors",
@@ -104,8 +112,11 @@ func TestExplainComparesTheCacheWithTheAPIServer(t *testing.T) {
 			},
 		},
 		{
-			name:  "the field selector excludes the object",
-			setup: setup{options: informer.Options{FieldSelector: "metadata.name=api"}, live: map[string]any{webPath: readyApp}},
+			name: "the field selector excludes the object",
+			setup: setup{
+				options: informer.Options{FieldSelector: "metadata.name=api"},
+				live:    map[string]any{webPath: readyApp},
+			},
 			want: diagnosis{
 				Verdict: unknown, Stage: atCache,
 				Why: "the object exists, but does not match this controller's selectors",
@@ -141,7 +152,12 @@ func TestExplainWaitsForAWatchThatIsOneSecondLate(t *testing.T) {
 			}
 		})
 
-		checkDiagnosis(t, f.explainWeb(t), diagnosis{Verdict: converged, Stage: atStatus, Why: ready.Message, Do: doNothing})
+		checkDiagnosis(t, f.explainWeb(t), diagnosis{
+			Verdict: converged,
+			Stage:   atStatus,
+			Why:     ready.Message,
+			Do:      doNothing,
+		})
 	})
 }
 
@@ -253,7 +269,10 @@ func startElector(t *testing.T, holder string) *leaderelection.LeaderElector {
 		LeaseDuration: 15 * time.Second,
 		RenewDeadline: 10 * time.Second,
 		RetryPeriod:   2 * time.Second,
-		Callbacks:     leaderelection.LeaderCallbacks{OnStartedLeading: func(context.Context) {}, OnStoppedLeading: func() {}},
+		Callbacks: leaderelection.LeaderCallbacks{
+			OnStartedLeading: func(context.Context) {},
+			OnStoppedLeading: func() {},
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -287,14 +306,23 @@ func TestOnlyTheLeaderGivesAVerdict(t *testing.T) {
 		},
 		{
 			name: "no leader",
-			want: diagnosis{Verdict: broken, Stage: atLeader, Why: "there is no leader", Do: "Check the log of each replica."},
+			want: diagnosis{
+				Verdict: broken,
+				Stage:   atLeader,
+				Why:     "there is no leader",
+				Do:      "Check the log of each replica.",
+			},
 		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				app := webApp("web", ready)
-				f := start(t, setup{cached: []any{app}, live: map[string]any{webPath: app}, leader: startElector(t, test.holder)})
+				f := start(t, setup{
+					cached: []any{app},
+					live:   map[string]any{webPath: app},
+					leader: startElector(t, test.holder),
+				})
 
 				checkDiagnosis(t, f.explainWeb(t), test.want)
 			})
@@ -346,7 +374,12 @@ func TestExplainObjectOfAnotherShard(t *testing.T) {
 		{
 			name:             "the default shard, without leader election",
 			noLeaderElection: true,
-			want:             diagnosis{Verdict: unknown, Stage: atCache, Why: "it belongs to the default shard", Do: doAskOrStart},
+			want: diagnosis{
+				Verdict: unknown,
+				Stage:   atCache,
+				Why:     "it belongs to the default shard",
+				Do:      doAskOrStart,
+			},
 		},
 		{
 			name:   "the label is empty",
@@ -401,7 +434,11 @@ func evicted(name string, minutesAgo int) corev1.Pod {
 }
 
 func TestReconcileThatAsksForARequeueReadsAsASuccess(t *testing.T) {
-	o := controller.Outcome{StartTime: bubbleStart, Type: controller.OutcomeRequeueAfter, Duration: 140 * time.Millisecond}
+	o := controller.Outcome{
+		StartTime: bubbleStart,
+		Type:      controller.OutcomeRequeueAfter,
+		Duration:  140 * time.Millisecond,
+	}
 
 	if got, want := o.String(), "00:00:00 success, and asked for a requeue (took 140ms)"; got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -40,9 +40,24 @@ func TestMain(m *testing.M) {
 const generation = 2 // the generation of every WebApp
 
 var (
-	ready        = metav1.Condition{Type: "Ready", Status: "True", Message: "all pods are ready", ObservedGeneration: generation}
-	notReady     = metav1.Condition{Type: "Ready", Status: "False", Message: "no pod is ready", ObservedGeneration: generation}
-	readyUnknown = metav1.Condition{Type: "Ready", Status: "Unknown", Message: "not checked yet", ObservedGeneration: generation}
+	ready = metav1.Condition{
+		Type:               "Ready",
+		Status:             "True",
+		Message:            "all pods are ready",
+		ObservedGeneration: generation,
+	}
+	notReady = metav1.Condition{
+		Type:               "Ready",
+		Status:             "False",
+		Message:            "no pod is ready",
+		ObservedGeneration: generation,
+	}
+	readyUnknown = metav1.Condition{
+		Type:               "Ready",
+		Status:             "Unknown",
+		Message:            "not checked yet",
+		ObservedGeneration: generation,
+	}
 )
 
 func isTrue(conditionType string) metav1.Condition {

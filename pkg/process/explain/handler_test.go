@@ -25,29 +25,63 @@ import (
 func init() { http.HandleFunc("/debug/unrelated", func(http.ResponseWriter, *http.Request) {}) }
 
 func TestStatusCodes(t *testing.T) {
-	const html, text, json = "text/html", "text/plain", "application/json"
+	const (
+		html = "text/html"
+		text = "text/plain"
+		json = "application/json"
+	)
 	tests := []struct {
 		name         string
 		method, path string
 		wantCode     int
 		wantType     string
 	}{
-		{"the page", "GET", "/", 200, html},
-		{"explain", "GET", "/debug/explain?key=prod/web", 200, text},
-		{"explain as JSON", "GET", "/debug/explain?key=prod/web&format=json", 200, json},
-		{"explain an object that does not exist", "GET", "/debug/explain?key=prod/missing", 200, text},
-		{"explain without a key", "GET", "/debug/explain", 400, text},
-		{"explain with a malformed key", "GET", "/debug/explain?key=a/b/c", 400, text},
-		{"explain an unknown kind", "GET", "/debug/explain?kind=node&key=worker", 400, text},
-		{"queue", "GET", "/debug/queue", 200, text},
-		{"queue as JSON", "GET", "/debug/queue?format=json", 200, json},
-		{"pipeline is always JSON", "GET", "/debug/pipeline", 200, json},
-		{"run", "POST", "/debug/run?key=prod/web", 200, ""},
-		{"run an object that does not exist", "POST", "/debug/run?key=prod/missing", 404, text},
-		{"run without a key", "POST", "/debug/run", 400, text},
-		{"run by GET", "GET", "/debug/run?key=prod/web", 405, text},
-		{"a handler of the default mux", "GET", "/debug/unrelated", 404, text},
-		{"an unknown path", "GET", "/metrics", 404, text},
+		{name: "the page", method: "GET", path: "/", wantCode: 200, wantType: html},
+		{name: "explain", method: "GET", path: "/debug/explain?key=prod/web", wantCode: 200, wantType: text},
+		{
+			name:     "explain as JSON",
+			method:   "GET",
+			path:     "/debug/explain?key=prod/web&format=json",
+			wantCode: 200,
+			wantType: json,
+		},
+		{
+			name:     "explain an object that does not exist",
+			method:   "GET",
+			path:     "/debug/explain?key=prod/missing",
+			wantCode: 200,
+			wantType: text,
+		},
+		{name: "explain without a key", method: "GET", path: "/debug/explain", wantCode: 400, wantType: text},
+		{
+			name:     "explain with a malformed key",
+			method:   "GET",
+			path:     "/debug/explain?key=a/b/c",
+			wantCode: 400,
+			wantType: text,
+		},
+		{
+			name:     "explain an unknown kind",
+			method:   "GET",
+			path:     "/debug/explain?kind=node&key=worker",
+			wantCode: 400,
+			wantType: text,
+		},
+		{name: "queue", method: "GET", path: "/debug/queue", wantCode: 200, wantType: text},
+		{name: "queue as JSON", method: "GET", path: "/debug/queue?format=json", wantCode: 200, wantType: json},
+		{name: "pipeline is always JSON", method: "GET", path: "/debug/pipeline", wantCode: 200, wantType: json},
+		{name: "run", method: "POST", path: "/debug/run?key=prod/web", wantCode: 200, wantType: ""},
+		{
+			name:     "run an object that does not exist",
+			method:   "POST",
+			path:     "/debug/run?key=prod/missing",
+			wantCode: 404,
+			wantType: text,
+		},
+		{name: "run without a key", method: "POST", path: "/debug/run", wantCode: 400, wantType: text},
+		{name: "run by GET", method: "GET", path: "/debug/run?key=prod/web", wantCode: 405, wantType: text},
+		{name: "a handler of the default mux", method: "GET", path: "/debug/unrelated", wantCode: 404, wantType: text},
+		{name: "an unknown path", method: "GET", path: "/metrics", wantCode: 404, wantType: text},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -59,7 +93,8 @@ func TestStatusCodes(t *testing.T) {
 
 				gotType, _, _ := strings.Cut(response.Header().Get("Content-Type"), ";")
 				if response.Code != test.wantCode || gotType != test.wantType {
-					t.Errorf("got status %d with %q, want %d with %q", response.Code, gotType, test.wantCode, test.wantType)
+					t.Errorf("got status %d with %q, want %d with %q",
+						response.Code, gotType, test.wantCode, test.wantType)
 				}
 			})
 		})
@@ -74,15 +109,45 @@ func TestRequestsFromOtherSitesAreRejected(t *testing.T) {
 		header      http.Header
 		wantCode    int
 	}{
-		{"localhost", "GET", "http://localhost:8082/debug/queue", nil, 200},
-		{"IPv4 address", "GET", "http://127.0.0.1:8082/debug/queue", nil, 200},
-		{"IPv6 address", "GET", "http://[::1]:8082/debug/queue", nil, 200},
-		{"DNS rebinding", "GET", "http://attacker.example:8082/debug/queue", nil, 403},
-		{"from the page itself", "GET", "http://localhost/debug/queue", http.Header{"Sec-Fetch-Site": {"same-origin"}}, 200},
-		{"from another port", "GET", "http://localhost/debug/queue", http.Header{"Sec-Fetch-Site": {"same-site"}}, 403},
-		{"from another site", "GET", "http://localhost/debug/queue", http.Header{"Sec-Fetch-Site": {"cross-site"}}, 403},
-		{"a link to the page", "GET", "http://localhost/", http.Header{"Sec-Fetch-Site": {"cross-site"}}, 200},
-		{"POST from another origin", "POST", "http://localhost/debug/run", http.Header{"Origin": {"http://attacker.example"}}, 403},
+		{name: "localhost", method: "GET", url: "http://localhost:8082/debug/queue", wantCode: 200},
+		{name: "IPv4 address", method: "GET", url: "http://127.0.0.1:8082/debug/queue", wantCode: 200},
+		{name: "IPv6 address", method: "GET", url: "http://[::1]:8082/debug/queue", wantCode: 200},
+		{name: "DNS rebinding", method: "GET", url: "http://attacker.example:8082/debug/queue", wantCode: 403},
+		{
+			name:     "from the page itself",
+			method:   "GET",
+			url:      "http://localhost/debug/queue",
+			header:   http.Header{"Sec-Fetch-Site": {"same-origin"}},
+			wantCode: 200,
+		},
+		{
+			name:     "from another port",
+			method:   "GET",
+			url:      "http://localhost/debug/queue",
+			header:   http.Header{"Sec-Fetch-Site": {"same-site"}},
+			wantCode: 403,
+		},
+		{
+			name:     "from another site",
+			method:   "GET",
+			url:      "http://localhost/debug/queue",
+			header:   http.Header{"Sec-Fetch-Site": {"cross-site"}},
+			wantCode: 403,
+		},
+		{
+			name:     "a link to the page",
+			method:   "GET",
+			url:      "http://localhost/",
+			header:   http.Header{"Sec-Fetch-Site": {"cross-site"}},
+			wantCode: 200,
+		},
+		{
+			name:     "POST from another origin",
+			method:   "POST",
+			url:      "http://localhost/debug/run",
+			header:   http.Header{"Origin": {"http://attacker.example"}},
+			wantCode: 403,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -223,7 +288,10 @@ func TestPipelineCountsAllObjectsAndListsTheWorst100(t *testing.T) {
 func TestPipelineAgreesWithAnExplanationUntilTheObjectChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		app := webApp("web", notReady, isTrue("Progressing"))
-		f := start(t, setup{cached: []any{app}, live: map[string]any{webPath: app, podsPath: podList(pod("web-1", unschedulable))}})
+		f := start(t, setup{
+			cached: []any{app},
+			live:   map[string]any{webPath: app, podsPath: podList(pod("web-1", unschedulable))},
+		})
 		checkVerdict := func(when string, want verdict) {
 			t.Helper()
 			if got := getJSON[pageData](t, f.handler, "/debug/pipeline").Objects[0].Verdict; got != want {

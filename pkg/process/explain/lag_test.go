@@ -11,7 +11,12 @@ import (
 
 func TestLagHasALineAndAdvice(t *testing.T) {
 	late := watchStatus{
-		Status:  informer.Status{Resource: "pods", LastWatchActivity: time.Now(), Lag: 45 * time.Second, Err: errors.New("behind")},
+		Status: informer.Status{
+			Resource:          "pods",
+			LastWatchActivity: time.Now(),
+			Lag:               45 * time.Second,
+			Err:               errors.New("behind"),
+		},
 		affects: func(string) bool { return true },
 	}
 	s := &snapshot{watches: []watchStatus{late}}

@@ -112,7 +112,9 @@ func TestUsageCoversOnlyThePeriodForWhichAllOutcomesAreKnown(t *testing.T) {
 func TestExplainSaysNothingAboutSharesWithACustomOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, setup{
-			cached: []any{webApp("web")}, live: map[string]any{webPath: webApp("web")}, order: workqueue.DefaultQueue[cache.ObjectName](),
+			cached: []any{webApp("web")},
+			live:   map[string]any{webPath: webApp("web")},
+			order:  workqueue.DefaultQueue[cache.ObjectName](),
 		})
 		f.occupyWorker("batch", "slow")
 		f.queue.Add(cache.NewObjectName("test", "first"))

@@ -39,13 +39,20 @@ type assembly struct {
 }
 
 func newAssembly(t *testing.T) *assembly {
-	a := &assembly{t: t, server: testapi.NewServer(), scopeCtx: t.Context(), factoryCtx: t.Context(), runCtx: t.Context()}
+	a := &assembly{
+		t:          t,
+		server:     testapi.NewServer(),
+		scopeCtx:   t.Context(),
+		factoryCtx: t.Context(),
+		runCtx:     t.Context(),
+	}
 	a.server.Put(t, "webapps", webApp("prod", "web"))
 	a.config, a.queue = testapi.Config(a.server), a.newQueue()
 	var err error
 	a.leader, err = election.New(a.config, election.Options{Lease: cache.NewObjectName("system", "test")})
 	must(t, err)
-	a.factoryOptions, a.controller = shared.FactoryOptions{Leader: a.leader}, Controller{Reconcile: counting(&a.reconciles)}
+	a.factoryOptions = shared.FactoryOptions{Leader: a.leader}
+	a.controller = Controller{Reconcile: counting(&a.reconciles)}
 
 	a.setUp = func(apps *shared.Informer[*v1alpha1.WebApp]) { apps.AddEventHandler(a.queue.EnqueueSelf()) }
 	a.startFactory = func(f *shared.Factory) { f.Start(a.factoryCtx) }
@@ -242,7 +249,10 @@ func TestCorrectAssemblyIsReady(t *testing.T) {
 		{"the event handler is on an informer of a second standby Factory", func(a *assembly) {
 			eastServer := testapi.NewServer()
 			eastServer.Put(a.t, "configmaps", testapi.ConfigMap("prod", "web"))
-			east := shared.NewFactory(testapi.Config(eastServer), shared.FactoryOptions{Cluster: "east", Leader: a.leader})
+			east := shared.NewFactory(testapi.Config(eastServer), shared.FactoryOptions{
+				Cluster: "east",
+				Leader:  a.leader,
+			})
 			east.Start(a.t.Context())
 			a.setUp = func(apps *shared.Informer[*v1alpha1.WebApp]) {
 				inEast := shared.Namespaced[*corev1.ConfigMap](apps.Scope().In(east), configMaps, shared.Options{})

@@ -53,7 +53,8 @@ func TestPrimaryInformerMustCacheWhatTheManagerAndExplainRead(t *testing.T) {
 		})
 		for _, err := range []error{runnerErr, explainErr} {
 			if !strings.Contains(fmt.Sprint(err), test.want) {
-				t.Errorf("%q, pausable: %t: got the error %v, want %s", test.primary.Options().Fields, test.pausable, err, test.want)
+				t.Errorf("%q, pausable: %t: got the error %v, want %s",
+					test.primary.Options().Fields, test.pausable, err, test.want)
 			}
 		}
 	}

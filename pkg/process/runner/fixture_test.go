@@ -132,7 +132,10 @@ func newReplica(t *testing.T, server http.RoundTripper, args ...string) *replica
 	var err error
 	config, lease := o.ClientConfig(testapi.Config(server)), o.Lease(o.Shard)
 	r.leader, err = election.New(config, election.Options{
-		Lease: lease, LeaseDuration: o.LeaseDuration, ShutdownTimeout: o.ShutdownTimeout, Disabled: o.DisableLeaderElection,
+		Lease:           lease,
+		LeaseDuration:   o.LeaseDuration,
+		ShutdownTimeout: o.ShutdownTimeout,
+		Disabled:        o.DisableLeaderElection,
 	})
 	must(t, err)
 	config.Wrap(controller.RecordWrites)
@@ -176,7 +179,10 @@ func (r *replica) mustAdd(name string, o controller.Options, setup setupFunc) {
 	r.T.Cleanup(queue.ShutDown) // a standby never runs its queue
 	c, err := setup(scope, queue)
 	must(r.T, err)
-	runner, err := New(scope, queue, c, Options{Events: r.events.NewRecorder(scheme.Scheme), ShutdownTimeout: r.options.ShutdownTimeout})
+	runner, err := New(scope, queue, c, Options{
+		Events:          r.events.NewRecorder(scheme.Scheme),
+		ShutdownTimeout: r.options.ShutdownTimeout,
+	})
 	must(r.T, err)
 	_, err = r.debug.Add(runner.ExplainTarget())
 	must(r.T, err)
@@ -215,7 +221,10 @@ func (r *replica) serveProbes(ctx context.Context) {
 	readiness := []canary.Check{{Name: "shutdown", Check: ctx.Err}}
 	for _, runner := range r.runners {
 		liveness = append(liveness, canary.Check{Name: runner.Name(), Check: runner.CheckLiveness})
-		readiness = append(readiness, canary.Check{Name: runner.Name(), Check: func() error { return r.checkReady(runner) }})
+		readiness = append(readiness, canary.Check{
+			Name:  runner.Name(),
+			Check: func() error { return r.checkReady(runner) },
+		})
 	}
 	r.mux.Handle("/healthz", canary.Healthz(r.leader.LivenessChecks(liveness...)...))
 	r.mux.Handle("/readyz", canary.Healthz(readiness...))

@@ -82,7 +82,7 @@ func (a *hookedApp) DeepCopyObject() apiruntime.Object {
 
 // passes injects the fault of a stage. It returns false if the stage must drop its work.
 func (p *pipeline) passes(stage, namespace string) bool {
-	if !p.isBroken.Load() || p.tenant != "" && p.tenant != namespace {
+	if !p.isBroken.Load() || (p.tenant != "" && p.tenant != namespace) {
 		return true
 	}
 	switch p.faults[stage] {

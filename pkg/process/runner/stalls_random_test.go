@@ -49,7 +49,11 @@ func randomShape(random *rand.Rand) healthyShape {
 		MaxDuration:    []time.Duration{time.Second, time.Minute, 14 * time.Minute}[random.IntN(3)],
 		FirstListAfter: []time.Duration{0, 0, 20 * time.Minute}[random.IntN(3)],
 		StatusWriter:   []string{"self", "self", "other", "none"}[random.IntN(4)],
-		Fails:          oneIn(2), HasGeneration: !oneIn(4), HasMissingCRD: oneIn(3), HasOneKey: oneIn(6), FailsOver: oneIn(3),
+		Fails:          oneIn(2),
+		HasGeneration:  !oneIn(4),
+		HasMissingCRD:  oneIn(3),
+		HasOneKey:      oneIn(6),
+		FailsOver:      oneIn(3),
 	}
 	s.IsSharded = !s.HasOneKey && oneIn(3)
 	return s
@@ -170,7 +174,13 @@ func TestHealthyControllersNeverStall(t *testing.T) {
 
 func testHealthyController(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 0))
-	h := &healthyRun{healthyShape: randomShape(random), t: t, seed: seed, server: testapi.NewServer(), start: time.Now()}
+	h := &healthyRun{
+		healthyShape: randomShape(random),
+		t:            t,
+		seed:         seed,
+		server:       testapi.NewServer(),
+		start:        time.Now(),
+	}
 	keys := h.createObjects()
 	r := h.startReplica()
 	var standby *replica

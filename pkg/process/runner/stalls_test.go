@@ -59,11 +59,25 @@ func withPause(app *v1alpha1.WebApp) {
 // The table omits the faults that crash the process. It also omits the faults that block a mutex,
 // such as a hanging index function, because they stop the clock of package synctest.
 var stallCases = []stallCase{
-	{name: "transport of the informer hangs", faults: faults{"informer transport": hangs}, want: "broken informer_stale"},
+	{
+		name:   "transport of the informer hangs",
+		faults: faults{"informer transport": hangs},
+		want:   "broken informer_stale",
+	},
 	{name: "credential plugin hangs", faults: faults{"credentials": hangs}, args: []string{"--leader-elect=false"},
 		want: "broken informer_stale"},
-	{name: "cache never syncs", faults: faults{"informer transport": drops}, fromStart: true, want: "broken informer_stale /readyz"},
-	{name: "cache is never confirmed", faults: faults{"informer transport": hangs}, takesOver: true, want: "broken informer_stale"},
+	{
+		name:      "cache never syncs",
+		faults:    faults{"informer transport": drops},
+		fromStart: true,
+		want:      "broken informer_stale /readyz",
+	},
+	{
+		name:      "cache is never confirmed",
+		faults:    faults{"informer transport": hangs},
+		takesOver: true,
+		want:      "broken informer_stale",
+	},
 	{name: "UnmarshalJSON hangs", faults: faults{"decode": hangs}, want: "broken informer_stale"},
 	{name: "UnmarshalJSON panics", faults: faults{"decode": panics}, want: "blocked failing objects_not_ready"},
 	{name: "transform hangs", faults: faults{"transform": hangs}, want: "broken informer_stale"},
@@ -79,12 +93,40 @@ var stallCases = []stallCase{
 	{name: "predicate drops an edit", faults: faults{"handler": drops}, want: "broken stalled:cache"},
 	{name: "predicate drops a deletion", faults: faults{"handler": drops}, change: editing(2, terminating),
 		want: "broken objects_not_ready stalled:cache"},
-	{name: "mapping function hangs", faults: faults{"mapping": hangs}, change: editConfigMap, want: "broken informer_stale"},
-	{name: "mapping function panics", faults: faults{"mapping": panics}, change: editConfigMap, want: "converged informer_failed"},
-	{name: "mapping function exits", faults: faults{"mapping": exits}, change: editConfigMap, want: "broken informer_stale"},
-	{name: "rate limiter hangs", faults: faults{"write": drops, "rate limiter": hangs}, want: "broken failing stalled:worker"},
-	{name: "rate limiter waits for a day", faults: faults{"write": drops, "rate limiter": drops}, want: "retrying failing"},
-	{name: "OnReconcile hangs", faults: faults{"OnReconcile": hangs}, change: editing(12), want: "broken stalled:worker"},
+	{
+		name:   "mapping function hangs",
+		faults: faults{"mapping": hangs},
+		change: editConfigMap,
+		want:   "broken informer_stale",
+	},
+	{
+		name:   "mapping function panics",
+		faults: faults{"mapping": panics},
+		change: editConfigMap,
+		want:   "converged informer_failed",
+	},
+	{
+		name:   "mapping function exits",
+		faults: faults{"mapping": exits},
+		change: editConfigMap,
+		want:   "broken informer_stale",
+	},
+	{
+		name:   "rate limiter hangs",
+		faults: faults{"write": drops, "rate limiter": hangs},
+		want:   "broken failing stalled:worker",
+	},
+	{
+		name:   "rate limiter waits for a day",
+		faults: faults{"write": drops, "rate limiter": drops},
+		want:   "retrying failing",
+	},
+	{
+		name:   "OnReconcile hangs",
+		faults: faults{"OnReconcile": hangs},
+		change: editing(12),
+		want:   "broken stalled:worker",
+	},
 	{name: "all reconciles deadlock", faults: faults{"reconcile": hangs}, want: "broken stalled:worker /healthz"},
 	{name: "all reconciles deadlock with a backlog", faults: faults{"reconcile": hangs}, change: editing(12),
 		args: []string{"--workers-per-namespace=5"}, want: "broken stalled:queue stalled:worker /healthz"},
@@ -93,27 +135,62 @@ var stallCases = []stallCase{
 	{name: "reconcile panics", faults: faults{"reconcile": panics}, want: "broken failing"},
 	{name: "reconcile exits", faults: faults{"reconcile": exits}, want: "broken stalled:cache"},
 	{name: "reconcile does nothing", faults: faults{"reconcile": drops}, want: "broken stalled:status"},
-	{name: "only status.observedGeneration stays behind", faults: faults{"reconcile": drops}, want: "broken stalled:status",
-		change: editing(2, withoutStatus, func(app *v1alpha1.WebApp) { app.Status.ObservedGeneration = 1 })},
+	{
+		name:   "only status.observedGeneration stays behind",
+		faults: faults{"reconcile": drops},
+		want:   "broken stalled:status",
+		change: editing(2, withoutStatus, func(app *v1alpha1.WebApp) { app.Status.ObservedGeneration = 1 }),
+	},
 	{name: "reconcile leaves its finalizer", faults: faults{"reconcile": drops}, change: editing(2, terminating),
 		want: "blocked objects_not_ready"},
 	{name: "log writer blocks", faults: faults{"log": hangs}, want: "broken stalled:worker /healthz"},
 
 	// A restart would not help in these cases, so /healthz must pass.
-	{name: "one poison object", faults: faults{"reconcile": hangs}, tenant: "a", change: editing(1), want: "broken stalled:worker"},
-	{name: "twelve poison objects", faults: faults{"reconcile": hangs}, tenant: "a", change: editing(12), want: "broken stalled:worker"},
-	{name: "reconciles hang again after a restart", faults: faults{"reconcile": hangs}, fromStart: true, want: "broken stalled:worker"},
+	{
+		name:   "one poison object",
+		faults: faults{"reconcile": hangs},
+		tenant: "a",
+		change: editing(1),
+		want:   "broken stalled:worker",
+	},
+	{
+		name:   "twelve poison objects",
+		faults: faults{"reconcile": hangs},
+		tenant: "a",
+		change: editing(12),
+		want:   "broken stalled:worker",
+	},
+	{
+		name:      "reconciles hang again after a restart",
+		faults:    faults{"reconcile": hangs},
+		fromStart: true,
+		want:      "broken stalled:worker",
+	},
 
 	// Nothing is ignored in these cases, so nothing must be reported.
 	{name: "no fault", want: "converged"},
-	{name: "long backlog of slow reconciles", faults: faults{"reconcile": isSlow}, change: editing(40), want: "converged"},
+	{
+		name:   "long backlog of slow reconciles",
+		faults: faults{"reconcile": isSlow},
+		change: editing(40),
+		want:   "converged",
+	},
 	{name: "paused objects", change: editing(2, withPause), want: "paused"},
 	{name: "Events cannot be sent", faults: faults{"events": hangs}, want: "converged"},
 
 	// These cases are known gaps. The Runner cannot tell them from what the author intended.
-	{name: "mapping function drops a change", faults: faults{"mapping": drops}, change: editConfigMap, want: "converged"},
-	{name: "reconcile does nothing and has no status", faults: faults{"reconcile": drops}, change: editing(2, withoutStatus),
-		want: "converged"},
+	{
+		name:   "mapping function drops a change",
+		faults: faults{"mapping": drops},
+		change: editConfigMap,
+		want:   "converged",
+	},
+	{
+		name:   "reconcile does nothing and has no status",
+		faults: faults{"reconcile": drops},
+		change: editing(2, withoutStatus),
+		want:   "converged",
+	},
 }
 
 // begin starts a replica, breaks its stages, and makes the change.

@@ -58,11 +58,26 @@ func TestAllWorkEndsAtTheRenewDeadline(t *testing.T) {
 		fault               func(*testapi.Server, func(testapi.Request) bool)
 		wantDeadline        time.Duration
 	}{
-		{"Lease requests hang", "15s", (*testapi.Server).Hang, 10 * time.Second},
-		{"Lease requests fail", "15s", (*testapi.Server).Reject, 10 * time.Second},
-		{"the default Lease", "30s", (*testapi.Server).Hang, 25 * time.Second},
-		{"a long Lease", "90s", (*testapi.Server).Hang, 85 * time.Second},
-		{"a short Lease", "9s", (*testapi.Server).Hang, 6 * time.Second},
+		{
+			name:          "Lease requests hang",
+			leaseDuration: "15s",
+			fault:         (*testapi.Server).Hang,
+			wantDeadline:  10 * time.Second,
+		},
+		{
+			name:          "Lease requests fail",
+			leaseDuration: "15s",
+			fault:         (*testapi.Server).Reject,
+			wantDeadline:  10 * time.Second,
+		},
+		{
+			name:          "the default Lease",
+			leaseDuration: "30s",
+			fault:         (*testapi.Server).Hang,
+			wantDeadline:  25 * time.Second,
+		},
+		{name: "a long Lease", leaseDuration: "90s", fault: (*testapi.Server).Hang, wantDeadline: 85 * time.Second},
+		{name: "a short Lease", leaseDuration: "9s", fault: (*testapi.Server).Hang, wantDeadline: 6 * time.Second},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -119,7 +134,10 @@ func TestStandbyIsPassiveUntilTheLeaderReleasesTheLease(t *testing.T) {
 		leader.CheckMetrics("leader", map[string]string{leaderSeries: "1"})
 		testapi.CheckError(t, "the leader's write", leader.write("first"), "")
 		standby.checkReconciled("standby")
-		standby.CheckMetrics("standby", map[string]string{leaderSeries: "0", `workqueue_adds_total{name="webapp"}`: "0"})
+		standby.CheckMetrics("standby", map[string]string{
+			leaderSeries:                          "0",
+			`workqueue_adds_total{name="webapp"}`: "0",
+		})
 		standby.CheckProbe("standby", "/readyz", "")
 		standby.CheckProbe("standby", "/healthz", "")
 		testapi.CheckError(t, "the standby's write", standby.write("second"), notLeader)

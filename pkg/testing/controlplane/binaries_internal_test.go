@@ -111,15 +111,27 @@ func TestOrderOfSources(t *testing.T) {
 		machine
 		want, wantLine string // the sources of etcd, kube-apiserver and kube-scheduler
 	}{
-		"assets":                {machine: machine{assets: fullBinaries, cached: fullBinaries, manager: installs}, want: "assets assets assets"},
-		"the cache":             {machine: machine{cached: fullBinaries, canDownload: true, manager: installs}, want: "cached cached cached"},
-		"the assets of envtest": {machine: machine{assets: minimalBinaries, manager: installs}, want: "assets conda conda"},
+		"assets": {
+			machine: machine{assets: fullBinaries, cached: fullBinaries, manager: installs},
+			want:    "assets assets assets",
+		},
+		"the cache": {
+			machine: machine{cached: fullBinaries, canDownload: true, manager: installs},
+			want:    "cached cached cached",
+		},
+		"the assets of envtest": {
+			machine: machine{assets: minimalBinaries, manager: installs},
+			want:    "assets conda conda",
+		},
 		"a download": {
 			machine: machine{canDownload: true, manager: installs},
 			want:    "compiled " + downloaded + " " + downloaded,
 		},
-		"conda-forge":         {machine{manager: installs}, "compiled conda conda", "installing kubernetes-server=1.34.3 from conda-forge"},
-		"one version":         {machine: machine{cached: minimalBinaries, manager: installs}, want: "cached conda conda"},
+		"conda-forge": {machine{manager: installs}, "compiled conda conda", "installing kubernetes-server=1.34.3 from conda-forge"},
+		"one version": {
+			machine: machine{cached: minimalBinaries, manager: installs},
+			want:    "cached conda conda",
+		},
 		"no manager":          {machine: machine{}, want: compiled},
 		"it fails":            {machine{manager: fails}, compiled, "=1.34.3: micromamba: exit status 1: nothing provides it\n"},
 		"it hangs":            {machine{manager: hangs}, compiled, "micromamba has not finished in 200ms\n"},

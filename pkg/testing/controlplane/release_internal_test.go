@@ -40,7 +40,12 @@ func TestDownload(t *testing.T) {
 					}
 					return response.Result(), nil
 				})
-				r := release{version: "v1.2.3", server: "https://example.com", client: &http.Client{Transport: server}, cache: t.TempDir()}
+				r := release{
+					version: "v1.2.3",
+					server:  "https://example.com",
+					client:  &http.Client{Transport: server},
+					cache:   t.TempDir(),
+				}
 				err := r.download(t.Context(), []string{"etcd", "kubectl"}, log.New(t.Output(), "", 0))
 				if (err == nil) != (test.wantError == "") || !strings.Contains(fmt.Sprint(err), test.wantError) {
 					t.Errorf("got the error %v, want one with %q", err, test.wantError)

@@ -27,7 +27,9 @@ func TestMain(m *testing.M) { os.Exit(plane.Main(m)) }
 func TestAPIServerAgrees(t *testing.T) {
 	control := plane.ForTest(t)
 	fieldOf := func(name string) string { return "case_" + strings.ReplaceAll(name, " ", "_") }
-	findings, planted, fixed := map[string]finding{}, map[string]any{}, map[string]any{}
+	findings := map[string]finding{}
+	planted := map[string]any{}
+	fixed := map[string]any{}
 	for name, test := range mismatches {
 		planted[fieldOf(name)] = parse(t, "{"+test.schema+"}")
 		findings[name], fixed[fieldOf(name)] = plant(t, name)
@@ -46,8 +48,12 @@ func TestAPIServerAgrees(t *testing.T) {
 			}
 			// try returns the API server's refusal of a value, or else the error of client-go's decoder for what it would store.
 			try := func(kind string, value any) (refusal, decodeErr error) {
-				body := map[string]any{"apiVersion": "example.com/v1", "kind": kind, "metadata": map[string]any{"name": "a"},
-					"spec": map[string]any{fieldOf(name): value}}
+				body := map[string]any{
+					"apiVersion": "example.com/v1",
+					"kind":       kind,
+					"metadata":   map[string]any{"name": "a"},
+					"spec":       map[string]any{fieldOf(name): value},
+				}
 				response, err := client.Post().AbsPath("/apis/example.com/v1", strings.ToLower(kind)+"s").Param("dryRun", "All").
 					SetHeader("Content-Type", runtime.ContentTypeJSON).Body(toJSON(body)).DoRaw(t.Context())
 				if err != nil {
@@ -61,13 +67,16 @@ func TestAPIServerAgrees(t *testing.T) {
 
 			found := findings[name].objectWith(findings[name].value).(map[string]any)["spec"].(map[string]any)["value"]
 			if refusal, err := try("Planted", found); err == nil {
-				t.Errorf("%s: got the refusal %v and no decode error, want it admitted and undecodable", toJSON(found), refusal)
+				t.Errorf("%s: got the refusal %v and no decode error, want it admitted and undecodable",
+					toJSON(found), refusal)
 			}
 			if _, err := try("Fixed", found); err != nil {
-				t.Errorf("%s after the fix: got it admitted and the error %v, want it refused or pruned", toJSON(found), err)
+				t.Errorf("%s after the fix: got it admitted and the error %v, want it refused or pruned",
+					toJSON(found), err)
 			}
 			if refusal, err := try("Fixed", parse(t, "value: "+test.good)["value"]); refusal != nil || err != nil {
-				t.Errorf("%s after the fix: got the refusal %v and the decode error %v, want neither", test.good, refusal, err)
+				t.Errorf("%s after the fix: got the refusal %v and the decode error %v, want neither",
+					test.good, refusal, err)
 			}
 			// This package only emulates the suggested CEL rules, so check every candidate value
 			// against the real API server.
@@ -97,13 +106,41 @@ func TestSuggestedRulesAreWithinTheCostLimit(t *testing.T) {
 		items        string
 		wantRule     bool
 	}{
-		"AtTheLimit":          {of[map[string][]intstr.IntOrString](), "maxProperties: 100", most, intOrStrings, true},
-		"UnboundedList":       {of[map[string][]intstr.IntOrString](), "maxProperties: 1", "", intOrStrings, false},
-		"UnboundedMap":        {of[map[string][]intstr.IntOrString](), "", "maxItems: 1", intOrStrings, false},
-		"LargeBounds":         {of[map[string][]intstr.IntOrString](), "maxProperties: 1000", "maxItems: 1000", intOrStrings, false},
-		"UnboundedTimes":      {of[map[string][]metav1.Time](), "", "", times, true},
-		"UnboundedConditions": {of[map[string][]metav1.Condition](), "", "", conditions, true},
-		"TimesInLargeBounds":  {of[map[string][]metav1.Time](), "maxProperties: 10000", "maxItems: 10000", times, false},
+		"AtTheLimit": {
+			object:   of[map[string][]intstr.IntOrString](),
+			outer:    "maxProperties: 100",
+			inner:    most,
+			items:    intOrStrings,
+			wantRule: true,
+		},
+		"UnboundedList": {
+			object:   of[map[string][]intstr.IntOrString](),
+			outer:    "maxProperties: 1",
+			items:    intOrStrings,
+			wantRule: false,
+		},
+		"UnboundedMap": {
+			object:   of[map[string][]intstr.IntOrString](),
+			inner:    "maxItems: 1",
+			items:    intOrStrings,
+			wantRule: false,
+		},
+		"LargeBounds": {
+			object:   of[map[string][]intstr.IntOrString](),
+			outer:    "maxProperties: 1000",
+			inner:    "maxItems: 1000",
+			items:    intOrStrings,
+			wantRule: false,
+		},
+		"UnboundedTimes":      {object: of[map[string][]metav1.Time](), items: times, wantRule: true},
+		"UnboundedConditions": {object: of[map[string][]metav1.Condition](), items: conditions, wantRule: true},
+		"TimesInLargeBounds": {
+			object:   of[map[string][]metav1.Time](),
+			outer:    "maxProperties: 10000",
+			inner:    "maxItems: 10000",
+			items:    times,
+			wantRule: false,
+		},
 	} {
 		schema := parse(t, fmt.Sprintf("{type: object, additionalProperties: {type: array, items: %s, %s}, %s}",
 			test.items, test.inner, test.outer))

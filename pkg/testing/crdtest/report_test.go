@@ -110,26 +110,49 @@ func TestKubernetesTypes(t *testing.T) {
 		wantEntries []string
 	}{
 		"in a map of lists": {
-			of[map[string][]corev1.Container](), `{type: object, additionalProperties: {type: array, items: ` + containerSchema + `}}`,
-			[]string{core + "Container: 3"}, []string{"spec.value"}},
-		"a named map": {of[corev1.ResourceList](), limitsSchema, []string{core + "ResourceList: 1"}, []string{"spec.value"}},
+			object:      of[map[string][]corev1.Container](),
+			schema:      `{type: object, additionalProperties: {type: array, items: ` + containerSchema + `}}`,
+			wantHeads:   []string{core + "Container: 3"},
+			wantEntries: []string{"spec.value"},
+		},
+		"a named map": {
+			object:      of[corev1.ResourceList](),
+			schema:      limitsSchema,
+			wantHeads:   []string{core + "ResourceList: 1"},
+			wantEntries: []string{"spec.value"},
+		},
 		"a named map with properties": {
-			of[corev1.ResourceList](), `{type: object, properties: {cpu: ` + quantitySchema + `}}`,
-			[]string{core + "ResourceList: 1"}, []string{"spec.value"}},
+			object: of[corev1.ResourceList](), schema: `{type: object, properties: {cpu: ` + quantitySchema + `}}`,
+			wantHeads: []string{core + "ResourceList: 1"}, wantEntries: []string{"spec.value"}},
 		"inlined beside a field that its entry must not cover": {
-			of[sidecar](), `{type: object, properties: {delay: {type: string}, resources: ` + resourcesSchema + `}}`,
-			[]string{"spec.value.delay", core + "Container: 2"}, []string{"spec.value.resources"}},
+			object:      of[sidecar](),
+			schema:      `{type: object, properties: {delay: {type: string}, resources: ` + resourcesSchema + `}}`,
+			wantHeads:   []string{"spec.value.delay", core + "Container: 2"},
+			wantEntries: []string{"spec.value.resources"},
+		},
 		"a condition that no marker for items reaches": {
-			of[metav1.Condition](), conditionSchema, []string{"k8s.io/apimachinery/pkg/apis/meta/v1.Condition: 1"}, []string{"spec.value"}},
+			object:      of[metav1.Condition](),
+			schema:      conditionSchema,
+			wantHeads:   []string{"k8s.io/apimachinery/pkg/apis/meta/v1.Condition: 1"},
+			wantEntries: []string{"spec.value"},
+		},
 		"conditions inside an embedded type": {
-			of[corev1.ServiceStatus](), `{type: object, properties: {conditions: {type: array, items: ` + conditionSchema + `}}}`,
-			[]string{core + "ServiceStatus: 1"}, []string{"spec.value"}},
+			object:      of[corev1.ServiceStatus](),
+			schema:      `{type: object, properties: {conditions: {type: array, items: ` + conditionSchema + `}}}`,
+			wantHeads:   []string{core + "ServiceStatus: 1"},
+			wantEntries: []string{"spec.value"},
+		},
 		"the resource's own marker turns validation off": {
-			of[corev1.PodTemplateSpec](), `{type: object, ` + schemaless + `}`, []string{"spec.value"}, nil},
+			object:      of[corev1.PodTemplateSpec](),
+			schema:      `{type: object, ` + schemaless + `}`,
+			wantHeads:   []string{"spec.value"},
+			wantEntries: nil,
+		},
 	} {
 		failures := failuresOf(t, test.object, test.schema)
 		if !slices.Equal(headsOf(failures), test.wantHeads) || !slices.Equal(entriesIn(failures), test.wantEntries) {
-			t.Errorf("%s: got the failures %q, want %q with the entries %q", name, failures, test.wantHeads, test.wantEntries)
+			t.Errorf("%s: got the failures %q, want %q with the entries %q",
+				name, failures, test.wantHeads, test.wantEntries)
 		}
 		for _, failure := range failures {
 			if strings.HasPrefix(failure, "k8s.io/") && strings.Contains(failure, marker) {
@@ -186,8 +209,13 @@ func TestUnconfirmedFindingIsComparedWithAValidValue(t *testing.T) {
 		schema     string
 		valid, bad string
 	}{
-		"plausible":  {of[metav1.Duration](), `{type: string` + rule, `"1s"`, `"1d"`},
-		"improbable": {of[intstr.IntOrString](), `{` + generatedIntOrString + rule, `1`, `2147483648`},
+		"plausible": {object: of[metav1.Duration](), schema: `{type: string` + rule, valid: `"1s"`, bad: `"1d"`},
+		"improbable": {
+			object: of[intstr.IntOrString](),
+			schema: `{` + generatedIntOrString + rule,
+			valid:  `1`,
+			bad:    `2147483648`,
+		},
 	} {
 		got := strings.Join(failuresOf(t, test.object, test.schema), "\n")
 		object := fmt.Sprintf(`"spec":{"value":%s}}`, test.valid)

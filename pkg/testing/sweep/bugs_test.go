@@ -67,7 +67,11 @@ var bugs = map[string]bug{
 		"step1-lost-after-create-Secret-copy", `ConfigMap/spec .metadata.annotations.degraded: got "true", expected none`,
 	},
 	"delete-by-spec": {
-		stopPods, []sweep.Step{{Apply: spec("pods: '2'"), NoFaults: true}, {Patch: spec("pods: '1'")}, {Patch: spec("stopped: 'true'")}},
+		stopPods, []sweep.Step{
+			{Apply: spec("pods: '2'"), NoFaults: true},
+			{Patch: spec("pods: '1'")},
+			{Patch: spec("stopped: 'true'")},
+		},
 		"step2-down-for-two-steps", "Pod/pod-1: exists, but is not expected",
 	},
 	"roll-at-first-sight": {
@@ -87,7 +91,10 @@ var bugs = map[string]bug{
 const deployment = `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {app: web}},
   template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}}}`
 
-var podSpec = corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "main", Image: "main"}}}
+var podSpec = corev1.PodSpec{
+	RestartPolicy: corev1.RestartPolicyNever,
+	Containers:    []corev1.Container{{Name: "main", Image: "main"}},
+}
 
 // markPods sets an annotation in the Deployment's pod template, which causes a rollout if the value
 // is new.
@@ -195,7 +202,10 @@ func oneJobAtATime(c *toy, isBuggy bool) reconcileFunc {
 			return err
 		}
 		for _, name := range slices.Sorted(maps.Keys(spec.Data)) {
-			job := &batchv1.Job{ObjectMeta: named(name), Spec: batchv1.JobSpec{Template: corev1.PodTemplateSpec{Spec: podSpec}}}
+			job := &batchv1.Job{
+				ObjectMeta: named(name),
+				Spec:       batchv1.JobSpec{Template: corev1.PodTemplateSpec{Spec: podSpec}},
+			}
 			if _, err := client.Create(c.ctx, job, metav1.CreateOptions{}); !apierrors.IsAlreadyExists(err) {
 				return err
 			}

@@ -60,7 +60,9 @@ func TestSkippedStepIsNoFinding(t *testing.T) {
 // mutant returns a controller that writes the correct children, until one of its writes has failed.
 func mutant(m mutation) sweep.RunFunc {
 	return func(ctx context.Context, config *rest.Config) error {
-		client, random, active := dynamic.NewForConfigOrDie(config), rand.Text(), mutation{}
+		client := dynamic.NewForConfigOrDie(config)
+		random := rand.Text()
+		active := mutation{}
 		return toyOf(func(c *toy, _ *corev1.ConfigMap) error {
 			objects, err := active.render(c.namespace, random)
 			for _, o := range objects {
@@ -106,35 +108,49 @@ func TestUpgradesThatGoWrong(t *testing.T) {
 		want string
 	}{
 		"the stored version is removed": {
-			widgetCRD(t, "v2", "size"), version(1, false), remaining, `the API server: rejects `,
+			crds: widgetCRD(t, "v2", "size"),
+			next: version(1, false),
+			step: remaining,
+			want: `the API server: rejects `,
 		},
 		"a field is renamed": {
-			widgetCRD(t, "v1", "count"), version(1, false), remaining, `the API server: rejects step 2: patch Widget/a: `,
+			crds: widgetCRD(t, "v1", "count"),
+			next: version(1, false),
+			step: remaining,
+			want: `the API server: rejects step 2: patch Widget/a: `,
 		},
 		"the new version exits": {
-			previous, func(context.Context, *rest.Config) error { return errors.New("unknown flag") }, remaining,
-			"the new version: failed: unknown flag",
+			crds: previous,
+			next: func(context.Context, *rest.Config) error { return errors.New("unknown flag") },
+			step: remaining,
+			want: "the new version: failed: unknown flag",
 		},
 		"the new version never connects": {
-			previous, sweep.Program{Command: []string{"sleep", "300"}}.Run, remaining, "the new version: did not list or watch anything",
+			crds: previous,
+			next: sweep.Program{Command: []string{"sleep", "300"}}.Run,
+			step: remaining,
+			want: "the new version: did not list or watch anything",
 		},
 		"every reconcile fails, and only a deletion follows": {
-			previous, newToy(func(c *toy) reconcileFunc {
+			crds: previous, next: newToy(func(c *toy) reconcileFunc {
 				err := c.ensureSecret(named("written-at-startup"))
 				return func(*corev1.ConfigMap) error { return errors.Join(err, errors.New("recovered from a panic")) }
 			}),
-			sweep.Step{Delete: spec(""), Gone: spec("")}, "add an edit after the upgrade",
+			step: sweep.Step{Delete: spec(""), Gone: spec("")}, want: "add an edit after the upgrade",
 		},
 		"the new version ignores an edit": {
-			previous, toyOf(func(*toy, *corev1.ConfigMap) error { return nil }), editSpec,
-			`ConfigMap/copy: does not match the want field of step 2: .data.v is "1"`,
+			crds: previous, next: toyOf(func(*toy, *corev1.ConfigMap) error { return nil }), step: editSpec,
+			want: `ConfigMap/copy: does not match the want field of step 2: .data.v is "1"`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			needFullControlPlane(t)
 			s := sweep.Scenario{
-				Controller: test.next, CRDs: test.crds, Steps: []sweep.Step{createAll, test.step}, Timeout: shortTimeout,
-				Upgrade: &sweep.Upgrade{Previous: version(1, false), CRDs: previous, AfterStep: 1},
+				Controller: test.next,
+				CRDs:       test.crds,
+				Steps:      []sweep.Step{createAll, test.step},
+				Timeout:    shortTimeout,
+				Upgrade:    &sweep.Upgrade{Previous: version(1, false), CRDs: previous, AfterStep: 1},
 			}
 
 			report, err := sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("upgrade")})

@@ -38,7 +38,9 @@ func TestMissedEditsAndWhatIsNotCompared(t *testing.T) {
 			}
 			url := spec.Data["bytes"] + "@db." + c.namespace
 			secret := corev1ac.Secret("copy", c.namespace).WithStringData(map[string]string{"url": url}).WithAnnotations(map[string]string{
-				"hash": fmt.Sprintf("%x", sha256.Sum256([]byte(url))), "attempt": rand.Text(), "bytes": spec.Data["bytes"],
+				"hash":    fmt.Sprintf("%x", sha256.Sum256([]byte(url))),
+				"attempt": rand.Text(),
+				"bytes":   spec.Data["bytes"],
 			})
 			_, err = c.secrets.Apply(c.ctx, secret, metav1.ApplyOptions{FieldManager: "toy"})
 			return err
@@ -105,7 +107,11 @@ func TestDifferenceBeforeTheFaultIsNondeterminism(t *testing.T) {
 		_, err := c.ensureCopy(spec)
 		return errors.Join(err, c.ensureSecret(named(name)))
 	})
-	s := sweep.Scenario{Controller: controller, Steps: []sweep.Step{{Apply: spec("v: '1'")}, {Patch: spec("v: '2'")}}, Parallel: 1}
+	s := sweep.Scenario{
+		Controller: controller,
+		Steps:      []sweep.Step{{Apply: spec("v: '1'")}, {Patch: spec("v: '2'")}},
+		Parallel:   1,
+	}
 
 	report, err := sweepRuns(t, s, "^step(1-down|2-restart)$")
 
@@ -160,7 +166,12 @@ func TestInterruptedSweepReportsTheFinishedRuns(t *testing.T) {
 		return buggy(runCtx, config)
 	}
 	s := sweep.Scenario{
-		ControlPlane: plane.ForTest(t), Controller: controller, Steps: b.steps, Timeout: shortTimeout, Baselines: 2, Parallel: 1,
+		ControlPlane: plane.ForTest(t),
+		Controller:   controller,
+		Steps:        b.steps,
+		Timeout:      shortTimeout,
+		Baselines:    2,
+		Parallel:     1,
 	}
 
 	report, err := sweep.Run(ctx, s, sweep.Options{Only: regexp.MustCompile("Secret")})
@@ -190,7 +201,10 @@ func TestStepDeletesAChildWithAGeneratedName(t *testing.T) {
 		return c.annotate(spec, "child", secret.Name)
 	})
 	const child = "{apiVersion: v1, kind: Secret, metadata: {labels: {role: child}}}"
-	s := sweep.Scenario{Controller: controller, Steps: []sweep.Step{{Apply: spec(""), Want: child}, {Delete: child, Want: child}}}
+	s := sweep.Scenario{
+		Controller: controller,
+		Steps:      []sweep.Step{{Apply: spec(""), Want: child}, {Delete: child, Want: child}},
+	}
 
 	report, err := sweepRuns(t, s, "^step2-crash-after-create-Secret-web$")
 
@@ -211,7 +225,11 @@ func TestCountsCanBeIgnoredAlone(t *testing.T) {
 		}
 		return err
 	})
-	s := sweep.Scenario{Controller: controller, Steps: []sweep.Step{{Apply: spec("")}}, Ignore: []string{"Secret/copy (*)"}}
+	s := sweep.Scenario{
+		Controller: controller,
+		Steps:      []sweep.Step{{Apply: spec("")}},
+		Ignore:     []string{"Secret/copy (*)"},
+	}
 
 	report, err := sweepRuns(t, s, "lost-after")
 
@@ -227,10 +245,14 @@ func TestPortsAreTheSameWithinARun(t *testing.T) {
 			return c.annotate(spec, key, sweep.Expand(c.ctx, "$PORT1"))
 		})
 	}
-	s := sweep.Scenario{Controller: annotateWithPort("controller"), Actor: annotateWithPort("actor"), Steps: []sweep.Step{{
-		Apply: spec("url: 'http://127.0.0.1:$PORT1'"),
-		Want:  "{apiVersion: v1, kind: ConfigMap, metadata: {annotations: {controller: '$PORT1', actor: '$PORT1'}}}",
-	}}}
+	s := sweep.Scenario{
+		Controller: annotateWithPort("controller"),
+		Actor:      annotateWithPort("actor"),
+		Steps: []sweep.Step{{
+			Apply: spec("url: 'http://127.0.0.1:$PORT1'"),
+			Want:  "{apiVersion: v1, kind: ConfigMap, metadata: {annotations: {controller: '$PORT1', actor: '$PORT1'}}}",
+		}},
+	}
 
 	report, err := sweepRuns(t, s, "restart")
 

@@ -80,7 +80,9 @@ func toyOf(reconcile func(*toy, *corev1.ConfigMap) error) sweep.RunFunc {
 // match the regular expression runs.
 func sweepRuns(t *testing.T, s sweep.Scenario, runs string) (*sweep.Report, error) {
 	t.Helper()
-	s.ControlPlane, s.Timeout, s.Baselines = plane.ForTest(t), shortTimeout, 2
+	s.ControlPlane = plane.ForTest(t)
+	s.Timeout = shortTimeout
+	s.Baselines = 2
 	return sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile(runs)})
 }
 
@@ -89,7 +91,10 @@ func TestOneEntryForEachCause(t *testing.T) {
 	b := bugs["generate-name"]
 	controller := newToy(func(c *toy) reconcileFunc { return b.controller(c, true) })
 	s := sweep.Scenario{ControlPlane: plane.ForTest(t), Controller: controller, Steps: b.steps, Timeout: shortTimeout}
-	options := sweep.Options{Only: regexp.MustCompile("Secret"), Repeat: func(run string) string { return "repeat " + run }}
+	options := sweep.Options{
+		Only:   regexp.MustCompile("Secret"),
+		Repeat: func(run string) string { return "repeat " + run },
+	}
 	report, err := sweep.Run(t.Context(), s, options)
 	expect(t, report, err, "Cause 1 of 1", ": repeat "+b.run+"\n", "Also in: step1-lost-after-create-Secret-token", `
   step 1: apply ConfigMap/spec
@@ -113,7 +118,11 @@ func TestReportHasNoSecretData(t *testing.T) {
 			return nil
 		}
 	})
-	s := sweep.Scenario{ControlPlane: plane.ForTest(t), Controller: leaksAfterError, Steps: []sweep.Step{{Apply: spec("")}}}
+	s := sweep.Scenario{
+		ControlPlane: plane.ForTest(t),
+		Controller:   leaksAfterError,
+		Steps:        []sweep.Step{{Apply: spec("")}},
+	}
 	s.Timeout = shortTimeout
 	report, err := sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("lost-after"), Verbose: true})
 	got := expect(t, report, err, `.metadata.annotations.failed-with-word: got "with <hidden>"`, `token="<hidden>"`,
@@ -133,7 +142,10 @@ func TestScenariosThatDoNotWork(t *testing.T) {
 		want     string
 	}{
 		"unmet want": {
-			sweep.Scenario{Controller: works, Steps: []sweep.Step{{Apply: spec(""), Want: "{apiVersion: v1, kind: Secret, type: tls}"}}},
+			sweep.Scenario{
+				Controller: works,
+				Steps:      []sweep.Step{{Apply: spec(""), Want: "{apiVersion: v1, kind: Secret, type: tls}"}},
+			},
 			`error: step 1 does not work even without faults: Secret/*: does not match the want field of step 1: .type is "Opaque"`,
 		},
 		"nothing to delete": {
@@ -143,11 +155,17 @@ func TestScenariosThatDoNotWork(t *testing.T) {
 		"no writes":          {sweep.Scenario{Controller: idle, Steps: create}, "error: the controller did not write anything"},
 		"no run is selected": {sweep.Scenario{Controller: works, Steps: create}, "runs matches the selection"},
 		"unknown kind": {
-			sweep.Scenario{Controller: idle, Steps: []sweep.Step{{Apply: "{apiVersion: a.b/v1, kind: Foo, metadata: {name: a}}"}}},
+			sweep.Scenario{
+				Controller: idle,
+				Steps:      []sweep.Step{{Apply: "{apiVersion: a.b/v1, kind: Foo, metadata: {name: a}}"}},
+			},
 			"add its CRD",
 		},
 		"controller fails": {
-			sweep.Scenario{Controller: func(context.Context, *rest.Config) error { return errors.New("no license") }, Steps: create},
+			sweep.Scenario{
+				Controller: func(context.Context, *rest.Config) error { return errors.New("no license") },
+				Steps:      create,
+			},
 			"error: the controller failed: no license",
 		},
 		"another namespace": {

@@ -69,7 +69,11 @@ func newToy(setUp func(*toy) reconcileFunc) sweep.RunFunc {
 
 func (c *toy) watch(informer cache.SharedIndexInformer) {
 	enqueue := func(any) { c.queue.Add("spec") }
-	handler := cache.ResourceEventHandlerFuncs{AddFunc: enqueue, UpdateFunc: func(_, o any) { enqueue(o) }, DeleteFunc: enqueue}
+	handler := cache.ResourceEventHandlerFuncs{
+		AddFunc:    enqueue,
+		UpdateFunc: func(_, o any) { enqueue(o) },
+		DeleteFunc: enqueue,
+	}
 	_, _ = informer.AddEventHandler(handler) // fails only after the informer has stopped
 }
 
@@ -109,7 +113,10 @@ func (c *toy) ensureCopy(spec *corev1.ConfigMap) (hasChanged bool, _ error) {
 
 // ensureSecret creates a Secret with secretData and the namespace, unless it exists.
 func (c *toy) ensureSecret(meta metav1.ObjectMeta) error {
-	secret := &corev1.Secret{ObjectMeta: meta, StringData: map[string]string{"key": secretData + "@" + c.namespace + "\nword"}}
+	secret := &corev1.Secret{
+		ObjectMeta: meta,
+		StringData: map[string]string{"key": secretData + "@" + c.namespace + "\nword"},
+	}
 	_, err := c.secrets.Create(c.ctx, secret, metav1.CreateOptions{})
 	return unless(apierrors.IsAlreadyExists, err)
 }

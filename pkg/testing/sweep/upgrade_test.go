@@ -75,7 +75,10 @@ func widget(spec string) string {
 
 var (
 	createAll = sweep.Step{Apply: deployment + "\n---\n" + widget("size: 1") + "\n---\n" + spec("v: '1'")}
-	editSpec  = sweep.Step{Patch: spec("v: '2'"), Want: "{apiVersion: v1, kind: ConfigMap, metadata: {name: copy}, data: {v: '2'}}"}
+	editSpec  = sweep.Step{
+		Patch: spec("v: '2'"),
+		Want:  "{apiVersion: v1, kind: ConfigMap, metadata: {name: copy}, data: {v: '2'}}",
+	}
 )
 
 // needFullControlPlane skips the test if an upgrade cannot start its control plane.
@@ -91,9 +94,11 @@ func TestUpgradeBugAndTwin(t *testing.T) {
 		needFullControlPlane(t)
 		newField := sweep.Step{Patch: widget("color: 7")}
 		s := sweep.Scenario{
-			Controller: version(2, isBuggy), CRDs: widgetCRD(t, "v1", "size", "color"), Steps: []sweep.Step{createAll, editSpec, newField},
-			Upgrade: &sweep.Upgrade{Previous: version(1, false), CRDs: widgetCRD(t, "v1", "size"), AfterStep: 1},
-			Timeout: shortTimeout,
+			Controller: version(2, isBuggy),
+			CRDs:       widgetCRD(t, "v1", "size", "color"),
+			Steps:      []sweep.Step{createAll, editSpec, newField},
+			Upgrade:    &sweep.Upgrade{Previous: version(1, false), CRDs: widgetCRD(t, "v1", "size"), AfterStep: 1},
+			Timeout:    shortTimeout,
 		}
 		return sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("^upgrade$"), Verbose: true})
 	}

@@ -146,7 +146,13 @@ func TestGoTestCountsAndJudgesTheSelectedRuns(t *testing.T) {
 	b, cp := bugs["generate-name"], plane.ForTest(t)
 	if os.Getenv("RUN_SWEEP") != "" {
 		controller := newToy(func(c *toy) reconcileFunc { return b.controller(c, true) })
-		sweep.Test(t, sweep.Scenario{ControlPlane: cp, Controller: controller, Steps: b.steps, Timeout: shortTimeout, Baselines: 2})
+		sweep.Test(t, sweep.Scenario{
+			ControlPlane: cp,
+			Controller:   controller,
+			Steps:        b.steps,
+			Timeout:      shortTimeout,
+			Baselines:    2,
+		})
 		return
 	}
 	command := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run="+t.Name()+"/Secret", "-test.skip=/lost")

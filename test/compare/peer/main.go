@@ -107,13 +107,17 @@ func (r reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.R
 func setStatus(app *v1alpha1.WebApp, d *appsv1.Deployment) {
 	s, want := &app.Status, *d.Spec.Replicas
 	s.ObservedGeneration, s.Selector = app.Generation, webAppLabel+"="+app.Name
-	s.Replicas, s.ReadyReplicas, s.UpdatedReplicas = d.Status.Replicas, d.Status.ReadyReplicas, d.Status.UpdatedReplicas
+	s.Replicas = d.Status.Replicas
+	s.ReadyReplicas = d.Status.ReadyReplicas
+	s.UpdatedReplicas = d.Status.UpdatedReplicas
 	isReady := d.Status.ObservedGeneration == d.Generation && s.Replicas == want && s.UpdatedReplicas == want && s.ReadyReplicas == want
 	for _, conditionType := range []string{"Ready", "Progressing", "Degraded", "DependenciesReady"} {
 		c := metav1.Condition{Type: conditionType, Status: metav1.ConditionFalse,
 			Reason: "RollingOut", Message: "waiting for the Deployment", ObservedGeneration: app.Generation}
 		if conditionType == "Ready" && isReady {
-			c.Status, c.Reason, c.Message = metav1.ConditionTrue, "Available", "all pods are available"
+			c.Status = metav1.ConditionTrue
+			c.Reason = "Available"
+			c.Message = "all pods are available"
 		}
 		meta.SetStatusCondition(&s.Conditions, c)
 	}
@@ -123,7 +127,11 @@ func setStatus(app *v1alpha1.WebApp, d *appsv1.Deployment) {
 // keeps the API server's defaults, so that CreateOrUpdate skips needless writes.
 func (r reconciler) writeChildren(ctx context.Context, app *v1alpha1.WebApp, config *corev1.ConfigMap) (*appsv1.Deployment, error) {
 	selector := map[string]string{webAppLabel: app.Name}
-	labels := map[string]string{webAppLabel: app.Name, "app.kubernetes.io/name": app.Name, "app.kubernetes.io/managed-by": "peer"}
+	labels := map[string]string{
+		webAppLabel:                    app.Name,
+		"app.kubernetes.io/name":       app.Name,
+		"app.kubernetes.io/managed-by": "peer",
+	}
 	name := metav1.ObjectMeta{Namespace: app.Namespace, Name: app.Name}
 	d, s := &appsv1.Deployment{ObjectMeta: name}, &corev1.Service{ObjectMeta: name}
 	deploymentErr := r.write(ctx, d, func() error {

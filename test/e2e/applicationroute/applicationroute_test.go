@@ -49,16 +49,23 @@ func TestRouteSaysWhatTheGatewaySays(t *testing.T) {
 				"Check that its controller is running and supports HTTPRoutes.",
 		},
 		{
-			httpRoute: "Accepted=False:NoMatchingParent", listenerSet: "Accepted=True Programmed=False:ParentNotProgrammed",
-			condition: "Progressing", reason: "ParentNotProgrammed", message: "ListenerSet: says ParentNotProgrammed",
+			httpRoute:   "Accepted=False:NoMatchingParent",
+			listenerSet: "Accepted=True Programmed=False:ParentNotProgrammed",
+			condition:   "Progressing",
+			reason:      "ParentNotProgrammed",
+			message:     "ListenerSet: says ParentNotProgrammed",
 		},
 		{
 			httpRoute: e2e.Accepted, listenerSet: "Accepted=False:NotAllowed",
 			condition: "Degraded", reason: "NotAllowed", message: "ListenerSet: says NotAllowed",
 		},
 		{
-			httpRoute: e2e.Accepted, listenerSet: programmed, listener: taken,
-			condition: "Degraded", reason: "HostnameConflict", message: "listener exact.shop.example.com: says HostnameConflict",
+			httpRoute:   e2e.Accepted,
+			listenerSet: programmed,
+			listener:    taken,
+			condition:   "Degraded",
+			reason:      "HostnameConflict",
+			message:     "listener exact.shop.example.com: says HostnameConflict",
 		},
 	} {
 		f.ReportAsGateway(c.httpRoute, c.listenerSet, c.listener)
@@ -177,7 +184,10 @@ func TestRouteDependencies(t *testing.T) {
 	f.WaitForRouteCondition("DependenciesReady", "False SecretMissing")
 	const data = "c2VjcmV0"
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Name: "tls", Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: data}},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:        "tls",
+			Annotations: map[string]string{corev1.LastAppliedConfigAnnotation: data},
+		},
 		StringData: map[string]string{"tls.key": data},
 	}
 	_, err = secrets.Create(t.Context(), secret, metav1.CreateOptions{})
@@ -274,7 +284,11 @@ func TestRouteWithoutGatewayAPI(t *testing.T) {
 	t.Parallel()
 	control := controlplane.ForTest(t, controlplane.Config{})
 	e2e.InstallCRDs(t, control)
-	crdResource := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+	crdResource := schema.GroupVersionResource{
+		Group:    "apiextensions.k8s.io",
+		Version:  "v1",
+		Resource: "customresourcedefinitions",
+	}
 	crds := dynamic.NewForConfigOrDie(control.Config()).Resource(crdResource)
 	uninstall := func() {
 		t.Helper()

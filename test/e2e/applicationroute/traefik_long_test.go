@@ -40,7 +40,10 @@ func TestTraefik(t *testing.T) {
 	f.Must(err)
 	roots, err := cert.NewPoolFromBytes(certificate)
 	f.Must(err)
-	client := &http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: host}}}
+	client := &http.Client{
+		Timeout:   time.Minute,
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: host}},
+	}
 	request := func(url string) string {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 		f.Must(err)
@@ -60,7 +63,9 @@ func TestTraefik(t *testing.T) {
 		t.Helper()
 		poll.Eventually(t, "the response from "+url, func() error { return e2e.Equal(request(url), want) })
 	}
-	httpURL, httpsURL, noRoute := "http://"+plain, "https://"+secure, "404 404 page not found"
+	httpURL := "http://" + plain
+	httpsURL := "https://" + secure
+	noRoute := "404 404 page not found"
 
 	t.Log("HTTP works while the HTTPS listener has no certificate")
 	f.CreateRoute("web", "", "blue")
@@ -141,7 +146,9 @@ spec:
 		"--entrypoints.http.address="+plain, "--entrypoints.https.address="+secure,
 		"--global.checknewversion=false", "--global.sendanonymoususage=false")
 	cmd.Env = []string{"KUBECONFIG=" + f.ControlPlane.KubeconfigFile()}
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = f.Output(), f.Output(), controlplane.ChildAttributes()
+	cmd.Stdout = f.Output()
+	cmd.Stderr = f.Output()
+	cmd.SysProcAttr = controlplane.ChildAttributes()
 	f.Must(cmd.Start())
 	f.Cleanup(func() { _ = cmd.Wait() }) // the error only reports that the process was killed
 }

@@ -17,7 +17,9 @@ func TestEmbeddedExample(t *testing.T) {
 		address, debug := e2e.FreeAddress(t), e2e.FreeAddress(t)
 		p := e2e.StartProgram(t, e2e.EmbeddedBinary(t), nil,
 			"-kubeconfig="+f.KubeconfigOf(account), "-address="+address, "-debug-address="+debug)
-		p.HealthAddress, p.MetricsAddress, p.DebugAddress = address, address, debug
+		p.HealthAddress = address
+		p.MetricsAddress = address
+		p.DebugAddress = debug
 		return p
 	}
 	heartbeat := func() map[string]string {

@@ -120,8 +120,11 @@ var kinds = map[string]kind{
 		},
 	},
 	"secrets": {
-		base:   `{apiVersion: v1, kind: Secret}`,
-		groups: []group{{"stringData a": {`one`, `two`, `""`}, "data a": {`eA==`, `""`}}, {"data": {`{}`}, "stringData b": {`one`}}},
+		base: `{apiVersion: v1, kind: Secret}`,
+		groups: []group{
+			{"stringData a": {`one`, `two`, `""`}, "data a": {`eA==`, `""`}},
+			{"data": {`{}`}, "stringData b": {`one`}},
+		},
 	},
 	"roles": {
 		base: `{apiVersion: rbac.authorization.k8s.io/v1, kind: Role}`,

@@ -69,7 +69,7 @@ func TestMinimalSteps(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if f := newBench(t, test.resource).play(test.steps); f.limit != wantLimits[name] || f.limit == "" && f.class != "" {
+			if f := newBench(t, test.resource).play(test.steps); f.limit != wantLimits[name] || (f.limit == "" && f.class != "") {
 				t.Errorf("got the finding %+v, want only the limit %q", f, wantLimits[name])
 			}
 		})

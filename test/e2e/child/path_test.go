@@ -49,7 +49,7 @@ func with(content map[string]any, path string, value any) map[string]any {
 }
 
 func put(parent any, path []string, value any) any {
-	if len(path) == 0 || parent == nil && value == nil {
+	if len(path) == 0 || (parent == nil && value == nil) {
 		return value
 	}
 	if name, isItem := strings.CutPrefix(path[0], "#"); isItem {

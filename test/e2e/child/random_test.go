@@ -41,7 +41,8 @@ func testRandomSteps(t *testing.T, runsPerGroup uint64) {
 				case f.class != "" && !isReported[f.class+f.path]:
 					isReported[f.class+f.path] = true
 					steps, f = b.shrink(steps, f)
-					t.Errorf("seed %d: %s: %s: %.300q, after these steps:\n%s", seed, f.class, f.path, f.detail, describe(steps))
+					t.Errorf("seed %d: %s: %s: %.300q, after these steps:\n%s",
+						seed, f.class, f.path, f.detail, describe(steps))
 				}
 			}
 			t.Logf("counts: %s", encode(b.counts))

@@ -51,7 +51,8 @@ func (test loopCase) runInTime(t *testing.T) {
 	time.Sleep(time.Minute)
 	second := c.reconciles.Load() - first
 	if first > firstMinuteLimit || second > 70 {
-		t.Errorf("got %d reconciles in the first minute and %d in the second, want at most %d and 70", first, second, firstMinuteLimit)
+		t.Errorf("got %d reconciles in the first minute and %d in the second, want at most %d and 70",
+			first, second, firstMinuteLimit)
 	}
 	removeCause()
 	limit := 5 * time.Second // This is one delay and a margin.

@@ -140,7 +140,10 @@ func failure(queue *controller.Queue) controller.Outcome {
 func onChange(f *e2e.Fixture, resource schema.GroupVersionResource, react func()) {
 	client := dynamic.NewForConfigOrDie(f.ControlPlane.Config())
 	i := dynamicinformer.NewFilteredDynamicInformer(client, resource, f.Namespace, 0, nil, nil).Informer()
-	_, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { react() }, UpdateFunc: func(_, _ any) { react() }})
+	_, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
+		AddFunc:    func(any) { react() },
+		UpdateFunc: func(_, _ any) { react() },
+	})
 	f.Must(err)
 	go i.RunWithContext(f.Context())
 }
@@ -337,7 +340,9 @@ func TestLoopShowsNoDataOfASecret(t *testing.T) {
 	const password = "s3cr3t-pw" // 9 bytes, so that its base64 does not depend on what follows
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	o := f.ManagerOptions()
-	o.DebugAddress, o.DisableLeaderElection, o.DisableCanary = e2e.FreeAddress(t), true, true
+	o.DebugAddress = e2e.FreeAddress(t)
+	o.DisableLeaderElection = true
+	o.DisableCanary = true
 	m, err := manager.New(o)
 	f.Must(err)
 	secrets := kubernetes.NewForConfigOrDie(m.Config).CoreV1().Secrets(f.Namespace)

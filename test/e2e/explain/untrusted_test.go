@@ -20,7 +20,8 @@ func TestUntrustedText(t *testing.T) {
 	f.WaitForCondition("Ready", "True Available")
 	check := func(what, text string, limit int) {
 		if len(text) > limit || strings.ContainsAny(text, "\r\x1b\u009b") || strings.Contains(text, "\n→ Run") {
-			t.Errorf("%s: got %d bytes, want at most %d and all control characters escaped: %.2000q", what, len(text), limit, text)
+			t.Errorf("%s: got %d bytes, want at most %d and all control characters escaped: %.2000q",
+				what, len(text), limit, text)
 		}
 	}
 	f.SetFault(func(r *http.Request) error {

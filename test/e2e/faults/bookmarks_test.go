@@ -36,10 +36,20 @@ func TestBookmarks(t *testing.T) {
 		isAdvanced bool
 		want       []time.Duration // when the bookmarks arrive, give or take 3 seconds
 	}{
-		"a regular watch":                    {kinds[0], 150 * s, true, []time.Duration{60 * s, 120 * s, 148 * s}},
-		"a cache that nothing advances":      {kinds[1], 70 * s, false, nil},
-		"a test watch":                       {kinds[2], 3 * s, true, []time.Duration{1 * s}},
-		"a resource that has no watch cache": {events, 70 * s, true, nil},
+		"a regular watch": {
+			resource:   kinds[0],
+			timeout:    150 * s,
+			isAdvanced: true,
+			want:       []time.Duration{60 * s, 120 * s, 148 * s},
+		},
+		"a cache that nothing advances": {resource: kinds[1], timeout: 70 * s, want: nil},
+		"a test watch": {
+			resource:   kinds[2],
+			timeout:    3 * s,
+			isAdvanced: true,
+			want:       []time.Duration{1 * s},
+		},
+		"a resource that has no watch cache": {resource: events, timeout: 70 * s, isAdvanced: true, want: nil},
 	} {
 		client := objects(f, test.resource)
 		list, err := client.List(t.Context(), metav1.ListOptions{})
@@ -53,7 +63,9 @@ func TestBookmarks(t *testing.T) {
 		}
 		start := time.Now()
 		w, err := client.Watch(t.Context(), metav1.ListOptions{
-			ResourceVersion: list.GetResourceVersion(), AllowWatchBookmarks: true, TimeoutSeconds: new(int64(test.timeout / s)),
+			ResourceVersion:     list.GetResourceVersion(),
+			AllowWatchBookmarks: true,
+			TimeoutSeconds:      new(int64(test.timeout / s)),
 		})
 		f.Must(err)
 		watching.Go(func() {

@@ -40,7 +40,11 @@ kind: Gadget
 metadata: {name: old, namespace: default}`)))
 	// f.ControlPlane.Apply cannot be used here, because it would wait until all Gadgets can be
 	// listed.
-	crds := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+	crds := schema.GroupVersionResource{
+		Group:    "apiextensions.k8s.io",
+		Version:  "v1",
+		Resource: "customresourcedefinitions",
+	}
 	withWebhook := []byte(gadgetCRD + `
   versions: [{name: v1, storage: false, ` + gadgetSchema + `}, {name: v2, storage: true, ` + gadgetSchema + `}]
   conversion:

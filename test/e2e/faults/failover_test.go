@@ -42,7 +42,10 @@ type replica struct {
 func TestFailover(t *testing.T) {
 	control := e2e.SharedControlPlane(t)
 	e2e.ControllerBinary(t) // build it now, outside of any timed wait
-	controllers := map[string]func(*e2e.Fixture, *rest.Config) replica{"binary": binaryReplica, "without child": plainReplica}
+	controllers := map[string]func(*e2e.Fixture, *rest.Config) replica{
+		"binary":        binaryReplica,
+		"without child": plainReplica,
+	}
 	var subtests sync.WaitGroup // all at once, whatever -parallel says
 	defer subtests.Wait()
 	for n := range *failovers {

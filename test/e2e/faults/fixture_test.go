@@ -51,7 +51,11 @@ func installKinds(f *e2e.Fixture, count int) (resources []schema.GroupVersionRes
 	group := strings.ToLower(f.Name()) + ".example.com"
 	var crds []byte
 	for n := range count {
-		resources = append(resources, schema.GroupVersionResource{Group: group, Version: "v1", Resource: fmt.Sprint("kind", n)})
+		resources = append(resources, schema.GroupVersionResource{
+			Group:    group,
+			Version:  "v1",
+			Resource: fmt.Sprint("kind", n),
+		})
 		crds = fmt.Appendf(crds, `---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition

@@ -23,7 +23,11 @@ func TestHungNamespace(t *testing.T) {
 	healthy.CreateApp()
 	e2e.Await(t, "the first rollout", deploymentHasImage(healthy, "web", "web:1"))
 
-	lift := proxy.Add(faultproxy.Rule{Method: http.MethodPatch, URL: "/" + hung.Namespace + "/deployments/", Freeze: true})
+	lift := proxy.Add(faultproxy.Rule{
+		Method: http.MethodPatch,
+		URL:    "/" + hung.Namespace + "/deployments/",
+		Freeze: true,
+	})
 	start, names := time.Now(), []string{"web", "b", "c", "d", "e", "f"}
 	hung.PatchApp(`{"image": "web:2"}`)
 	for _, name := range names[1:] {
@@ -37,7 +41,8 @@ func TestHungNamespace(t *testing.T) {
 	for _, name := range names {
 		hung.WaitForConditionOf(name, "Ready", "False Timeout")
 	}
-	t.Logf("the edit took %s, and all hung objects report a timeout after %s", e2e.Seconds(took), e2e.Seconds(time.Since(start)))
+	t.Logf("the edit took %s, and all hung objects report a timeout after %s",
+		e2e.Seconds(took), e2e.Seconds(time.Since(start)))
 	hung.Check("whether that took at most a minute", e2e.Equal(time.Since(start) <= time.Minute, true))
 	hung.WaitForEvent("Timeout")
 

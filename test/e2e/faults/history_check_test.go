@@ -130,7 +130,9 @@ func lines[T any](entries []T) (text string) {
 }
 
 func TestCheckHistory(t *testing.T) {
-	one, two, absent := keyState{version: "1", uid: "u"}, keyState{version: "2", uid: "u"}, keyState{}
+	one := keyState{version: "1", uid: "u"}
+	two := keyState{version: "2", uid: "u"}
+	absent := keyState{}
 	oneDeleted := keyState{version: "1", uid: "u", terminating: true}
 	history := []revision{{}, {one, "a"}, {two, "b"}}
 	saw := func(how observed, s keyState) observation { return observation{how: how, keyState: s} }

@@ -108,7 +108,7 @@ func TestHistory(t *testing.T) {
 			examples := errors.Join(violations[:min(count, 3)]...)
 			t.Errorf("writer %d (%s): %d keys have a violation, such as\n%v", n, w.library, count, examples)
 		}
-		if counts[byHandler] == 0 || w.library == steadwatch && counts[wrote] == 0 {
+		if counts[byHandler] == 0 || (w.library == steadwatch && counts[wrote] == 0) {
 			t.Errorf("writer %d: got no events or no writes, want something to check", n)
 		}
 	}
@@ -195,7 +195,10 @@ func newHistoryWriter(f *e2e.Fixture, of library, config *rest.Config, resource 
 	config.QPS = -1
 	if of == steadwatch {
 		// The intervals are short, for many recoveries in a short time.
-		factory := shared.NewFactory(config, shared.FactoryOptions{Namespaces: []string{f.Namespace}, IdleTimeout: 6 * time.Second})
+		factory := shared.NewFactory(config, shared.FactoryOptions{
+			Namespaces:  []string{f.Namespace},
+			IdleTimeout: 6 * time.Second,
+		})
 		cached := shared.Namespaced[*sized](factory.NewScope(f.Context()), resource,
 			shared.Options{LabelSelector: historySelector, ConsistencyCheckInterval: 10 * time.Second})
 		w.informer, config = cached.Informers()[0], factory.ClientConfig()
@@ -281,7 +284,8 @@ func (w *historyWriter) handle(key int, old, current any) {
 	w.handled[key] = stateOf(current)
 	w.mu.Unlock()
 	if current != nil && stateOf(old).version != previous.version {
-		w.Errorf("%s, key %d: got an event from %s to %s, want one from %s", w.library, key, stateOf(old), stateOf(current), previous)
+		w.Errorf("%s, key %d: got an event from %s to %s, want one from %s",
+			w.library, key, stateOf(old), stateOf(current), previous)
 	}
 	w.noteAndRead(key, observation{how: byHandler, keyState: stateOf(current)})
 }
@@ -299,7 +303,9 @@ func (w *historyWriter) keepReading(ctx context.Context) {
 
 func (w *historyWriter) keepWriting(ctx context.Context, random *rand.Rand) {
 	for ; ctx.Err() == nil; time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond) {
-		key, choice, id := random.IntN(historyKeys), random.IntN(12), strconv.FormatUint(random.Uint64(), 36)
+		key := random.IntN(historyKeys)
+		choice := random.IntN(12)
+		id := strconv.FormatUint(random.Uint64(), 36)
 		w.mu.Lock()
 		cached, err := w.get(key)
 		w.mu.Unlock()
@@ -321,7 +327,9 @@ func (w *historyWriter) keepWriting(ctx context.Context, random *rand.Rand) {
 // write makes a write that is valid for the cached state. choice, from 0 to 11, selects the kind of
 // write. It returns the observation to log if the write succeeds.
 func (w *historyWriter) write(key int, cached keyState, choice int, id string) (observation, error) {
-	ctx, name, absent := w.Context(), strconv.Itoa(key), cached == keyState{}
+	ctx := w.Context()
+	name := strconv.Itoa(key)
+	absent := cached == keyState{}
 	o := newObject(w.resource, name) // to create, or as a merge patch
 	o.SetAnnotations(map[string]string{writeAnnotation: id})
 	done := observation{how: wrote, write: id}
@@ -366,7 +374,8 @@ func (w *historyWriter) hasConverged() error {
 			return err
 		}
 		if got != want[key] || w.handled[key].version != want[key].version {
-			return fmt.Errorf("key %d: got %s from the lister and %s in the latest event, want %s", key, got, w.handled[key], want[key])
+			return fmt.Errorf("key %d: got %s from the lister and %s in the latest event, want %s",
+				key, got, w.handled[key], want[key])
 		}
 	}
 	return e2e.Equal(reportedError(w.informer), "")

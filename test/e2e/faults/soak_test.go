@@ -79,9 +79,11 @@ func TestSoak(t *testing.T) {
 	}
 
 	for _, r := range replicas {
-		t.Logf("the %s had %d faults, and after each round %v goroutines and %v bytes of heap", r.role, r.faults, r.goroutines, r.heap)
+		t.Logf("the %s had %d faults, and after each round %v goroutines and %v bytes of heap",
+			r.role, r.faults, r.goroutines, r.heap)
 		if growth := r.goroutines[soakRounds-1] - r.goroutines[0]; growth > goroutineNoise {
-			t.Errorf("the %s: got %d more goroutines than after the first round, want at most %d", r.role, growth, goroutineNoise)
+			t.Errorf("the %s: got %d more goroutines than after the first round, want at most %d",
+				r.role, growth, goroutineNoise)
 		}
 		if growth := r.heap[soakRounds-1] - r.heap[0]; growth > heapNoise {
 			t.Errorf("the %s: got %d more bytes of heap than after the first round, want at most %d; see bin/soak-*.heap",

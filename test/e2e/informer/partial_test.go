@@ -142,7 +142,8 @@ func checkPartialObject(t *testing.T, f *e2e.Fixture, mapping *meta.RESTMapping,
 			t.Fatal(err)
 		}
 	}
-	ctx, client := t.Context(), dynamic.NewForConfigOrDie(f.ControlPlane.Config()).Resource(mapping.Resource).Namespace(o.GetNamespace())
+	ctx := t.Context()
+	client := dynamic.NewForConfigOrDie(f.ControlPlane.Config()).Resource(mapping.Resource).Namespace(o.GetNamespace())
 	before, err := client.Create(ctx, o, metav1.CreateOptions{})
 	must(err)
 	if mapping.Resource.Group == "flowcontrol.apiserver.k8s.io" {

@@ -142,7 +142,8 @@ func TestSelector(t *testing.T) {
 			case informer.IsUndecodable(err):
 				return e2e.Equal("bad", want)
 			}
-			return fmt.Errorf("got %s from the lister and found=%t from the store, want %q", fmt.Sprint(err), cached, want)
+			return fmt.Errorf("got %s from the lister and found=%t from the store, want %q",
+				fmt.Sprint(err), cached, want)
 		})
 	}
 	waitFor("good")

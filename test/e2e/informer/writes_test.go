@@ -73,7 +73,8 @@ func TestReadYourWrites(t *testing.T) {
 	m, err := client.Create(ctx, m, metav1.CreateOptions{})
 	expect("create", err, "1 deleted=false")
 	if o, err := partial.Get(cache.MetaObjectToName(m)); err != nil || o.ManagedFields != nil || m.ManagedFields == nil {
-		t.Errorf("a second informer with a Transform has %v, %v, want the object without the managedFields of the response", o, err)
+		t.Errorf("a second informer with a Transform has %v, %v, want the object without the managedFields of the response",
+			o, err)
 	}
 	_, err = client.Patch(ctx, m.Name, types.MergePatchType, []byte(`{"data":{"k":"2"}}`), metav1.PatchOptions{})
 	expect("patch", err, "2 deleted=false")
@@ -97,7 +98,8 @@ func TestReadYourWrites(t *testing.T) {
 	untyped := dynamic.NewForConfigOrDie(factory.ClientConfig()).Resource(applicationroute.Resource).Namespace(f.Namespace)
 	_, err = untyped.Create(ctx, untypedRoute("bad", "1"), metav1.CreateOptions{})
 	if _, getErr := routes.Get(cache.NewObjectName(f.Namespace, "bad")); !informer.IsUndecodable(err) || !informer.IsUndecodable(getErr) {
-		t.Errorf("an undecodable response: got %v from the client and %v from the cache, want UndecodableErrors", err, getErr)
+		t.Errorf("an undecodable response: got %v from the client and %v from the cache, want UndecodableErrors",
+			err, getErr)
 	}
 
 	f.Must(f.ConfigMaps().Delete(ctx, "y", metav1.DeleteOptions{})) // by another client
@@ -159,7 +161,7 @@ func TestEvictionCountsAsDelete(t *testing.T) {
 				eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: c.pod}, DeleteOptions: c.options}
 				err := client.Post().AbsPath("/api/v1").Namespace(f.Namespace).Resource("pods").Name(c.pod).SubResource("eviction").
 					VersionedParams(&c.query, metav1.ParameterCodec).Body(eviction).Do(ctx).Error()
-				if refused := apierrors.IsTooManyRequests(err); refused != c.wantRefused || err != nil && !refused {
+				if refused := apierrors.IsTooManyRequests(err); refused != c.wantRefused || (err != nil && !refused) {
 					t.Fatalf("%s: got the error %v, want the eviction refused: %t", c.reason, err, c.wantRefused)
 				}
 				pod, err := pods.Get(cache.NewObjectName(f.Namespace, c.pod))
@@ -178,7 +180,10 @@ func createRunningPod(f *e2e.Fixture, name string) {
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "nginx"}}},
 	}, metav1.CreateOptions{})
 	f.Must(err)
-	pod.Status = corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: "True"}}}
+	pod.Status = corev1.PodStatus{
+		Phase:      corev1.PodRunning,
+		Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: "True"}},
+	}
 	_, err = pods.UpdateStatus(f.Context(), pod, metav1.UpdateOptions{})
 	f.Must(err)
 }

@@ -39,8 +39,12 @@ func TestArgoCDHealthCheck(t *testing.T) {
 			status.Set(&conditions, test.observedGeneration, test.state)
 		}
 		app, route := &platform.WebApp{}, &networking.ApplicationRoute{}
-		app.Generation, app.Status.ObservedGeneration, app.Status.Conditions = 2, test.observedGeneration, conditions
-		route.Generation, route.Status.ObservedGeneration, route.Status.Conditions = 2, test.observedGeneration, conditions
+		app.Generation = 2
+		app.Status.ObservedGeneration = test.observedGeneration
+		app.Status.Conditions = conditions
+		route.Generation = 2
+		route.Status.ObservedGeneration = test.observedGeneration
+		route.Status.Conditions = conditions
 		for kind, o := range map[string]any{"platform.tejo.dev_WebApp": app, "networking.tejo.dev_ApplicationRoute": route} {
 			if got := runHealthCheck(t, settings.Data["resource.customizations.health."+kind], o); got != test.want {
 				t.Errorf("%s, %s: got %q, want %q", kind, name, got, test.want)

@@ -183,7 +183,9 @@ func TestPrometheusScrapesWithAClientCertificateAcrossARenewal(t *testing.T) {
 		"--namespace=steadwatch-system", "--create-namespace", "--values=-")
 	install.Stdin = strings.NewReader(e2e.CodeBlock(t, tlsGuide, "With Helm", "yaml"))
 	e2e.Output(t, install)
-	first, renewed, client := newTLSSecret(f, "steadwatch-metrics"), newTLSSecret(f, "steadwatch-metrics"), newTLSSecret(f, "prometheus")
+	first := newTLSSecret(f, "steadwatch-metrics")
+	renewed := newTLSSecret(f, "steadwatch-metrics")
+	client := newTLSSecret(f, "prometheus")
 	secrets := map[string]map[string][]byte{"steadwatch-metrics-tls": first, "steadwatch-metrics-client": client}
 	pod, prometheusFiles := t.TempDir(), t.TempDir()
 	certificates := e2e.CodeBlock(t, tlsGuide, "Create the certificates", "yaml")

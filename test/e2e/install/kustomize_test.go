@@ -69,7 +69,11 @@ func TestKustomizeRewritesEveryReference(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			apiVersion, schema := readSchema(t, crd)
-			original := map[string]any{"apiVersion": apiVersion, "kind": kind, "metadata": map[string]any{"name": "web"}}
+			original := map[string]any{
+				"apiVersion": apiVersion,
+				"kind":       kind,
+				"metadata":   map[string]any{"name": "web"},
+			}
 			original["spec"] = fillReferences(t, schema, "spec", strings.ToLower)
 
 			objects := kustomizeApplication(t, e2e.ToJSON(original)+"\n---"+referredObjects, `
@@ -207,7 +211,8 @@ func referredKind(t *testing.T, path string) string {
 		}
 	}
 	if mayBeReference.MatchString(path) {
-		t.Errorf("got the field %s, want it in the table of references, and in manifests/transformers if it is one", path)
+		t.Errorf("got the field %s, want it in the table of references, and in manifests/transformers if it is one",
+			path)
 	}
 	return ""
 }

@@ -33,8 +33,11 @@ func TestEachFailingOutcomeFiresAnAlert(t *testing.T) {
 	}{
 		"an error":   {reconcile: returns(errDown), reason: "ReconcileError"},
 		"a conflict": {reconcile: returns(apierrors.NewConflict(services, "web", errDown)), reason: "ReconcileError"},
-		"a timeout":  {reconcile: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, reason: "Timeout"},
-		"a panic":    {reconcile: func(context.Context) error { panic("on purpose") }, reason: "RollingOut"},
+		"a timeout": {
+			reconcile: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
+			reason:    "Timeout",
+		},
+		"a panic": {reconcile: func(context.Context) error { panic("on purpose") }, reason: "RollingOut"},
 		"an invalid child": {
 			reconcile: returns(apierrors.NewInvalid(schema.GroupKind{Kind: "Service"}, "web", nil)),
 			reason:    "Invalid", isTenantsMistake: true,

@@ -70,7 +70,8 @@ var setups = []setup{
 		wantHealthz: "[+]leader-election ok\n[+]watches ok\n[+]reconciles ok\nhealthz check passed\n",
 		wantMetrics: []string{"steadwatch_canary_last_observed_timestamp_seconds"},
 		wantLeases: map[string]map[string]string{
-			"steadwatch-shard-blue": leaseLabels(map[string]string{apis.ShardLabel: "blue"}), "steadwatch-shard-blue-canary": nil,
+			"steadwatch-shard-blue":        leaseLabels(map[string]string{apis.ShardLabel: "blue"}),
+			"steadwatch-shard-blue-canary": nil,
 		},
 		wantOtherShard: `blocked: it belongs to shard "green", which is not running`,
 	},
@@ -139,8 +140,12 @@ func runManager(f *e2e.Fixture, args ...string) *e2e.Process {
 	flags := flag.NewFlagSet("steadwatch", flag.ContinueOnError)
 	o := manager.NewOptions("steadwatch", flags)
 	f.Must(flags.Parse(args))
-	o.Config, o.Namespaces, o.LeaderElectionNamespace = f.ControlPlane.Config(), []string{f.Namespace}, f.Namespace
-	o.HealthAddress, o.MetricsAddress, o.DebugAddress = e2e.FreeAddress(f), e2e.FreeAddress(f), e2e.FreeAddress(f)
+	o.Config = f.ControlPlane.Config()
+	o.Namespaces = []string{f.Namespace}
+	o.LeaderElectionNamespace = f.Namespace
+	o.HealthAddress = e2e.FreeAddress(f)
+	o.MetricsAddress = e2e.FreeAddress(f)
+	o.DebugAddress = e2e.FreeAddress(f)
 	m, err := manager.New(o)
 	f.Must(err)
 	events := m.NewRecorder(scheme.Scheme)

@@ -71,7 +71,8 @@ func TestLeaderAndItsWritesLeaveAFailingAPIServer(t *testing.T) {
 			f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 			config, fail := behindFailingServer(f, broken)
 			o := f.ManagerOptions()
-			o.Config, o.LeaseDuration = config, 25*time.Second // leaves a busy machine 11 seconds for the second attempt
+			o.Config = config
+			o.LeaseDuration = 25 * time.Second // leaves a busy machine 11 seconds for the second attempt
 			m, err := manager.New(o)
 			f.Must(err)
 			client := kubernetes.NewForConfigOrDie(m.Config).CoreV1().ConfigMaps(f.Namespace)
@@ -114,7 +115,9 @@ func TestFlowSchemaMatchesOnlyTheRequestsForLeases(t *testing.T) {
 		t.Run(test.deployment, func(t *testing.T) {
 			f := e2e.NewFixture(t, control)
 			o := f.ManagerOptions()
-			o.Config, o.Shard, o.LeaderElectionNamespace = f.InstalledCredentials(test.deployment), test.shard, "steadwatch-system"
+			o.Config = f.InstalledCredentials(test.deployment)
+			o.Shard = test.shard
+			o.LeaderElectionNamespace = "steadwatch-system"
 			o.Config.Wrap(e2e.Interceptor(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
 				response, err := next.RoundTrip(r)
 				if err == nil {

@@ -34,10 +34,35 @@ func TestLeaderSurvivesFloodsOfItsOpenPorts(t *testing.T) {
 		request     string
 		limitMiB    int
 	}{
-		{"unfinished headers of 1 MB to the metrics", metrics, 700, unfinished + "A: " + strings.Repeat("a", 1e6), 128},
-		{"unfinished headers of 1 MB to the probes", probes, 700, unfinished + "A: " + strings.Repeat("a", 1e6), 128},
-		{"unfinished headers of many fields", probes, 700, unfinished + tinyFields.String(), 384}, // see SECURITY.md
-		{"scrapes", metrics, 1500, unfinished + "Accept-Encoding: gzip\r\n\r\n", 128},
+		{
+			name:        "unfinished headers of 1 MB to the metrics",
+			address:     metrics,
+			connections: 700,
+			request:     unfinished + "A: " + strings.Repeat("a", 1e6),
+			limitMiB:    128,
+		},
+		{
+			name:        "unfinished headers of 1 MB to the probes",
+			address:     probes,
+			connections: 700,
+			request:     unfinished + "A: " + strings.Repeat("a", 1e6),
+			limitMiB:    128,
+		},
+		// see SECURITY.md
+		{
+			name:        "unfinished headers of many fields",
+			address:     probes,
+			connections: 700,
+			request:     unfinished + tinyFields.String(),
+			limitMiB:    384,
+		},
+		{
+			name:        "scrapes",
+			address:     metrics,
+			connections: 1500,
+			request:     unfinished + "Accept-Encoding: gzip\r\n\r\n",
+			limitMiB:    128,
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			f := e2e.NewFixture(t, e2e.SharedControlPlane(t))

@@ -108,11 +108,14 @@ func TestControllersComeAndGo(t *testing.T) {
 	}
 
 	play(0, atOnce) // warm up: allocations on first use are not leaks
-	series, goroutines, heap := metricSeries(m), runtime.NumGoroutine(), liveHeap()
+	series := metricSeries(m)
+	goroutines := runtime.NumGoroutine()
+	heap := liveHeap()
 	play(atOnce, atOnce+rounds)
 	poll.Eventually(t, "the process to return to where it was", func() error {
 		if got := metricSeries(m); !got.Equal(series) {
-			return fmt.Errorf("got a difference of the series %q, want none", sets.List(got.SymmetricDifference(series)))
+			return fmt.Errorf("got a difference of the series %q, want none",
+				sets.List(got.SymmetricDifference(series)))
 		}
 		if got := runtime.NumGoroutine(); got > goroutines { // fewer is fine
 			return fmt.Errorf("got %d goroutines, want at most %d", got, goroutines)

@@ -29,7 +29,11 @@ import (
 func newBareManager(f *e2e.Fixture, config *rest.Config) *manager.Manager {
 	f.Helper()
 	m, err := manager.New(&manager.Options{
-		Name: "platform", Config: config, Namespaces: []string{f.Namespace}, DisableLeaderElection: true, DisableCanary: true,
+		Name:                  "platform",
+		Config:                config,
+		Namespaces:            []string{f.Namespace},
+		DisableLeaderElection: true,
+		DisableCanary:         true,
 	})
 	f.Must(err)
 	return m

@@ -90,7 +90,8 @@ func convergedObjects(f *e2e.Fixture) (objects sets.Set[string]) {
 		shardOf := map[string]string{}
 		for _, app := range list.Items {
 			if !meta.IsStatusConditionTrue(app.Status.Conditions, "Ready") || app.Status.ObservedGeneration != app.Generation {
-				return fmt.Errorf("%s: got the status %+v, want Ready at generation %d", app.Name, app.Status, app.Generation)
+				return fmt.Errorf("%s: got the status %+v, want Ready at generation %d",
+					app.Name, app.Status, app.Generation)
 			}
 			shardOf[app.Name] = app.Labels[apis.ShardLabel]
 		}
@@ -102,7 +103,8 @@ func convergedObjects(f *e2e.Fixture) (objects sets.Set[string]) {
 			f.Must(err)
 			for _, o := range owned.Items {
 				if shard, isChild := shardOf[o.Name]; isChild && o.Labels[apis.ShardLabel] != shard {
-					return fmt.Errorf("%s/%s: got the shard %q, want %q", r.Resource, o.Name, o.Labels[apis.ShardLabel], shard)
+					return fmt.Errorf("%s/%s: got the shard %q, want %q",
+						r.Resource, o.Name, o.Labels[apis.ShardLabel], shard)
 				}
 				objects.Insert(fmt.Sprint(r.Resource, "/", o.Name, " ", o.UID))
 			}

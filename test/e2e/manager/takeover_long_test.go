@@ -54,7 +54,10 @@ func BenchmarkTakeover(b *testing.B) {
 	c := &takeovers{control: control, ns: control.Namespace(b), kube: kubernetes.NewForConfigOrDie(control.Config())}
 	c.apps = versioned.NewForConfigOrDie(control.Config()).PlatformV1alpha1().WebApps(c.ns)
 	for n := range *takeoverApps {
-		app := &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("web-", n)}, Spec: v1alpha1.WebAppSpec{Image: "web:0"}}
+		app := &v1alpha1.WebApp{
+			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("web-", n)},
+			Spec:       v1alpha1.WebAppSpec{Image: "web:0"},
+		}
 		if _, err := c.apps.Create(b.Context(), app, metav1.CreateOptions{}); err != nil {
 			b.Fatal(err)
 		}

@@ -72,7 +72,10 @@ func TestControllerWithExpectationsRecoversFromAnOutage(t *testing.T) {
 		t.Run(library, func(t *testing.T) {
 			control := plane.ForTest(t)
 			namespace, admin := control.Namespace(t), kubernetes.NewForConfigOrDie(control.Config()).CoreV1()
-			owner := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Data: map[string]string{"replicas": "8"}}
+			owner := &corev1.ConfigMap{
+				ObjectMeta: metav1.ObjectMeta{Name: "web"},
+				Data:       map[string]string{"replicas": "8"},
+			}
 			_, err := admin.ConfigMaps(namespace).Create(t.Context(), owner, metav1.CreateOptions{})
 			must(t, err)
 			proxy, err := faultproxy.Start(control.Config())
@@ -82,12 +85,15 @@ func TestControllerWithExpectationsRecoversFromAnOutage(t *testing.T) {
 
 			requests := 0
 			deliverEvents := proxy.Add(faultproxy.Rule{Match: faultproxy.IsWatch, Freeze: true})
-			endOutage := proxy.Add(faultproxy.Rule{Status: http.StatusServiceUnavailable, Match: func(r *http.Request) bool {
-				if r.Method == http.MethodPost {
-					requests++
-				}
-				return requests > 5 && !faultproxy.IsWatch(r)
-			}})
+			endOutage := proxy.Add(faultproxy.Rule{
+				Status: http.StatusServiceUnavailable,
+				Match: func(r *http.Request) bool {
+					if r.Method == http.MethodPost {
+						requests++
+					}
+					return requests > 5 && !faultproxy.IsWatch(r)
+				},
+			})
 			if err := c.reconcile(t.Context(), "web"); !apierrors.IsServiceUnavailable(err) {
 				t.Fatalf("got the error %v from the scale-up, want a 503", err)
 			}

@@ -117,7 +117,10 @@ func TestFinalizerOfADeploymentThatAnUndecodableFooUses(t *testing.T) {
 }
 
 func TestFixWorksWithFakeClientsets(t *testing.T) {
-	foo := &api.Foo{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "user"}, Spec: api.FooSpec{DeploymentName: "used"}}
+	foo := &api.Foo{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "user"},
+		Spec:       api.FooSpec{DeploymentName: "used"},
+	}
 	for name, wantFinalizers := range map[string]int{"used": 1, "unused": 0} {
 		d := protectedDeployment("a", name)
 		d.DeletionTimestamp = new(metav1.Now())

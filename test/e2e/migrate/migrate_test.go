@@ -56,8 +56,14 @@ func TestUndecodableObjectIsReported(t *testing.T) {
 		}
 
 		event := f.waitForOneEvent()
-		want := corev1.ObjectReference{APIVersion: "example.com/v1", Kind: "Foo", Namespace: f.namespace, Name: "bad", UID: "bad",
-			ResourceVersion: event.InvolvedObject.ResourceVersion}
+		want := corev1.ObjectReference{
+			APIVersion:      "example.com/v1",
+			Kind:            "Foo",
+			Namespace:       f.namespace,
+			Name:            "bad",
+			UID:             "bad",
+			ResourceVersion: event.InvolvedObject.ResourceVersion,
+		}
 		if diff := cmp.Diff(want, event.InvolvedObject); diff != "" {
 			f.Errorf("the Event's object (-want +got):\n%s", diff)
 		}

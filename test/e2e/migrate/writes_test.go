@@ -121,7 +121,10 @@ func TestGeneratedListerReadsTheWritesOfItsOwnClusterAndNamespace(t *testing.T) 
 
 	otherHost := versioned.NewForConfigOrDie(monitor.ReadYourWrites(f.control.Config()))
 	create := func(client versioned.Interface, namespace, name string) {
-		foo := &api.Foo{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: api.FooSpec{DeploymentName: "web", Replicas: 1}}
+		foo := &api.Foo{
+			ObjectMeta: metav1.ObjectMeta{Name: name},
+			Spec:       api.FooSpec{DeploymentName: "web", Replicas: 1},
+		}
 		_, err := client.ExampleV1().Foos(namespace).Create(ctx, foo, metav1.CreateOptions{})
 		f.must(err)
 	}
@@ -185,7 +188,10 @@ func TestSweepFindsDuplicateChildrenOnlyWithoutReadYourWrites(t *testing.T) {
 				ControlPlane: newFixture(t).control,
 				Controller:   countingOperator(test.readsItsWrites),
 				Steps: []sweep.Step{
-					{Apply: foo + "spec: {deploymentName: web, replicas: 1}}", Want: "{apiVersion: v1, kind: ConfigMap}"},
+					{
+						Apply: foo + "spec: {deploymentName: web, replicas: 1}}",
+						Want:  "{apiVersion: v1, kind: ConfigMap}",
+					},
 					{Patch: foo + "spec: {deploymentName: www}}", NoFaults: true}, // only causes another reconcile
 				},
 			}

@@ -27,10 +27,25 @@ func TestProjectWithKindNamedLikeItsChild(t *testing.T) {
 
 	const apply = "state, err := c.applyChildren(ctx, object)"
 	for _, mistake := range []struct{ file, before, after, want string }{
-		{"pkg/controller/deployment/controller.go", apply, `object.Spec.Image = "other"; ` + apply, "ALTERED!"},
-		{"manifests/base/roles.yaml", "apiGroups:\n  - apps\n", "apiGroups:\n  - other\n", "the program lacks a permission"},
-		{"pkg/controller/deployment/controller.go", "ments\")\n", "mnets\")\n", "no such resource exists: deploymnets"},
-		{"pkg/apis/apps/v1alpha1/register.go", "&Deployment{}, ", "", "add the type to AddToScheme"},
+		{
+			file:   "pkg/controller/deployment/controller.go",
+			before: apply,
+			after:  `object.Spec.Image = "other"; ` + apply,
+			want:   "ALTERED!",
+		},
+		{
+			file:   "manifests/base/roles.yaml",
+			before: "apiGroups:\n  - apps\n",
+			after:  "apiGroups:\n  - other\n",
+			want:   "the program lacks a permission",
+		},
+		{
+			file:   "pkg/controller/deployment/controller.go",
+			before: "ments\")\n",
+			after:  "mnets\")\n",
+			want:   "no such resource exists: deploymnets",
+		},
+		{file: "pkg/apis/apps/v1alpha1/register.go", before: "&Deployment{}, ", want: "add the type to AddToScheme"},
 	} {
 		file := dir + "/" + mistake.file
 		original := e2e.ReadFile(t, file)

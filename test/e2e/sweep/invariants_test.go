@@ -84,7 +84,9 @@ func checkDrain(before, after sweepObjects) error {
 
 // checkListenerSet requires that a route's ListenerSet is not deleted while its HTTPRoute is attached to it.
 func checkListenerSet(before, after sweepObjects) error {
-	set, route, httpRoute := before.listenerSet(), after.route(), after.httpRoute()
+	set := before.listenerSet()
+	route := after.route()
+	httpRoute := after.httpRoute()
 	if set == nil || after.listenerSet() != nil || route == nil || httpRoute == nil {
 		return nil
 	}
@@ -123,7 +125,9 @@ func appInEffect(s sweepObjects) error {
 }
 
 func routeInEffect(s sweepObjects) error {
-	route, httpRoute, set := s.route(), s.httpRoute(), s.listenerSet()
+	route := s.route()
+	httpRoute := s.httpRoute()
+	set := s.listenerSet()
 	if httpRoute == nil || !metav1.IsControlledBy(httpRoute, route) {
 		return errors.New("the route is Ready without an HTTPRoute of its own")
 	}

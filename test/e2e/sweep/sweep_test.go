@@ -58,12 +58,23 @@ func appScenarios() map[string]sweepSteps {
 	}
 	patch := func(spec string) sweep.Step { return sweep.Step{Patch: app("spec: " + spec), Want: app(wantReady)} }
 	config := sweep.Step{Apply: "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}}"}
-	editConfig := sweep.Step{Patch: "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {a: b}}", Want: app(wantReady)}
-	create := sweep.Step{Apply: app(`spec: {image: "web:1", replicas: 1, configRef: web, drainTimeout: 1h}`), Want: app(wantReady)}
-	createWithoutDrain := sweep.Step{Apply: app(`spec: {image: "web:1", replicas: 1, configRef: web}`), Want: app(wantReady)}
+	editConfig := sweep.Step{
+		Patch: "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {a: b}}",
+		Want:  app(wantReady),
+	}
+	create := sweep.Step{
+		Apply: app(`spec: {image: "web:1", replicas: 1, configRef: web, drainTimeout: 1h}`),
+		Want:  app(wantReady),
+	}
+	createWithoutDrain := sweep.Step{
+		Apply: app(`spec: {image: "web:1", replicas: 1, configRef: web}`),
+		Want:  app(wantReady),
+	}
 	remove := sweep.Step{Delete: app(""), Gone: app("") + "\n---\n{apiVersion: apps/v1, kind: Deployment}"}
 	orphan := sweep.Step{Delete: app(""), Propagation: metav1.DeletePropagationOrphan, Gone: app("")}
-	newImage, oldImage, scale := patch(`{image: "web:2"}`), patch(`{image: "web:1"}`), patch(`{replicas: 2}`)
+	newImage := patch(`{image: "web:2"}`)
+	oldImage := patch(`{image: "web:1"}`)
+	scale := patch(`{replicas: 2}`)
 
 	return map[string]sweepSteps{
 		"create": faultsIn(sweepSteps{config}, create, remove),
@@ -97,7 +108,9 @@ func routeScenarios() map[string]sweepSteps {
 	const spec = "spec: {hostnames: [shop.example.com], backends: [{service: shop, port: 80}]}"
 	create := sweep.Step{Apply: route(spec), Want: route(wantReady)}
 	remove := sweep.Step{Delete: route(""), Gone: "{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute}"}
-	addTLS, dropTLS, newBackend := patch("{tlsSecret: tls}"), patch("{tlsSecret: null}"), patch("{backends: [{service: canary, port: 81}]}")
+	addTLS := patch("{tlsSecret: tls}")
+	dropTLS := patch("{tlsSecret: null}")
+	newBackend := patch("{backends: [{service: canary, port: 81}]}")
 
 	return map[string]sweepSteps{
 		"create":   faultsIn(sweepSteps{dependencies, programmed}, create, addTLS),
@@ -110,10 +123,18 @@ func routeScenarios() map[string]sweepSteps {
 
 // newSweep starts a control plane, and returns a scenario that lacks only its steps.
 func newSweep(t *testing.T) sweep.Scenario {
-	control := controlplane.ForTest(t, controlplane.Config{Full: true, CRDs: append(e2e.GatewayCRDs(t), "../../../manifests/crd")})
+	control := controlplane.ForTest(t, controlplane.Config{
+		Full: true,
+		CRDs: append(e2e.GatewayCRDs(t), "../../../manifests/crd"),
+	})
 	e2e.CreateGateway(t, control, "public") // for its GatewayClass; each run has a Gateway of its own
 	const timeout = 40 * time.Second        // the longest backoff is 30 seconds
-	return sweep.Scenario{ControlPlane: control, Controller: run(e2e.ControllerBinary(t)), Invariant: checkInvariants, Timeout: timeout}
+	return sweep.Scenario{
+		ControlPlane: control,
+		Controller:   run(e2e.ControllerBinary(t)),
+		Invariant:    checkInvariants,
+		Timeout:      timeout,
+	}
 }
 
 // run returns a Controller that runs the given build of cmd/controller.
@@ -247,7 +268,9 @@ func dropFinalizerBeforeDeployment(r *http.Request, next http.RoundTripper) (*ht
 	}
 	deployment.Body.Close()
 	if deployment.StatusCode == http.StatusNotFound {
-		r.Body, r.GetBody, r.ContentLength = io.NopCloser(strings.NewReader("[]")), nil, 2
+		r.Body = io.NopCloser(strings.NewReader("[]"))
+		r.GetBody = nil
+		r.ContentLength = 2
 	}
 	return next.RoundTrip(r)
 }

@@ -126,7 +126,8 @@ func TestForgedDeploymentsFitTheMemoryLimit(t *testing.T) {
 		},
 		"managed fields": func(d *appsv1.Deployment) {
 			nested := `"f:#":` + strings.Repeat(`{"f:":`, 100) + `{}` + strings.Repeat(`}`, 100)
-			d.ManagedFields[0].Manager, d.ManagedFields[0].Operation = "steadwatch-webapp", metav1.ManagedFieldsOperationApply
+			d.ManagedFields[0].Manager = "steadwatch-webapp"
+			d.ManagedFields[0].Operation = metav1.ManagedFieldsOperationApply
 			d.ManagedFields[0].FieldsV1 = metav1.NewFieldsV1(`{` + repeat(2000, nested) + `}`)
 		},
 	} {
@@ -202,7 +203,10 @@ func TestQuotaLimitsTheNumberOfWebApps(t *testing.T) {
 	})
 
 	e2e.Await(t, "the quota to be exceeded", func() error {
-		app := &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{GenerateName: "web-"}, Spec: v1alpha1.WebAppSpec{Image: "a"}}
+		app := &v1alpha1.WebApp{
+			ObjectMeta: metav1.ObjectMeta{GenerateName: "web-"},
+			Spec:       v1alpha1.WebAppSpec{Image: "a"},
+		}
 		_, err := f.WebApps.Create(t.Context(), app, metav1.CreateOptions{})
 		return e2e.Contains(fmt.Sprint(err), "exceeded quota", "used: count/webapps.platform.tejo.dev=20,")
 	})

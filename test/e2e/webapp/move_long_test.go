@@ -32,7 +32,8 @@ func TestMovesSurviveTheFailureOfAnyCommand(t *testing.T) {
 				m.failingCall = 0
 				if !strings.Contains(output, "the test lets this fail") {
 					if !succeeded || call == 1 {
-						t.Fatalf("got this from a paste with %d calls, want some calls and success:\n%s", call-1, output)
+						t.Fatalf("got this from a paste with %d calls, want some calls and success:\n%s",
+							call-1, output)
 					}
 					break
 				}

@@ -65,7 +65,12 @@ type recipe struct {
 }
 
 var (
-	moveIn  = recipe{heading: "Move a running Deployment in", file: "webapp.yaml", manifest: convertedWebApp, webApp: "web"}
+	moveIn = recipe{
+		heading:  "Move a running Deployment in",
+		file:     "webapp.yaml",
+		manifest: convertedWebApp,
+		webApp:   "web",
+	}
 	moveOut = recipe{heading: "Move it out again", file: "deployment.yaml", manifest: deploymentToMove}
 )
 
@@ -306,7 +311,8 @@ func (m *move) waitForPods(webApp string) string {
 		list, err := m.Kube.DiscoveryV1().EndpointSlices(m.Namespace).List(m.Context(), ofService)
 		m.Must(err)
 		if len(names) != 2 || !slices.Equal(readyPods(list.Items...), names) {
-			return fmt.Errorf("got the pods %q and the endpoints %q, want the same two", names, readyPods(list.Items...))
+			return fmt.Errorf("got the pods %q and the endpoints %q, want the same two",
+				names, readyPods(list.Items...))
 		}
 		return nil
 	})

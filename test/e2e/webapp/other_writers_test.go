@@ -53,7 +53,10 @@ func TestServiceIsTakenOverOnceItHasAnOwnerReference(t *testing.T) {
 			f.StartControllers()
 			running, err := f.Services().Create(t.Context(), &corev1.Service{
 				ObjectMeta: metav1.ObjectMeta{Name: "web"},
-				Spec:       corev1.ServiceSpec{Selector: map[string]string{"app": "web"}, Ports: []corev1.ServicePort{port}},
+				Spec: corev1.ServiceSpec{
+					Selector: map[string]string{"app": "web"},
+					Ports:    []corev1.ServicePort{port},
+				},
 			}, metav1.CreateOptions{})
 			f.Must(err)
 			f.CreateApp()

@@ -30,9 +30,17 @@ func TestOldShardUndoesNothing(t *testing.T) {
 		"only the label":        {from: "blue", spec: `{}`, want: e2e.HasImage("web:1")},
 		"with a ConfigMap edit": {to: "blue", spec: `{}`, editConfig: true, want: e2e.HasImage("web:1")},
 		"the old shard only scales": {
-			from: "blue", to: "green", spec: `{"replicas": 5, "configRef": null}`, deleteConfig: true, want: e2e.HasReplicas(5),
+			from:         "blue",
+			to:           "green",
+			spec:         `{"replicas": 5, "configRef": null}`,
+			deleteConfig: true,
+			want:         e2e.HasReplicas(5),
 		},
-		"the new shard only scales": {from: "blue", spec: `{"replicas": 5, "configRef": "missing"}`, want: e2e.HasReplicas(5)},
+		"the new shard only scales": {
+			from: "blue",
+			spec: `{"replicas": 5, "configRef": "missing"}`,
+			want: e2e.HasReplicas(5),
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -221,7 +221,10 @@ func TestStoredDefaultOfTheDrainTimeoutIsKept(t *testing.T) {
 	f.ApplyWebApp("web", "", "")
 	f.Must(f.ControlPlane.Apply(t.Context(), []byte(current)))
 	poll.Eventually(t, "the API server to drop the default", func() error {
-		probe := &v1alpha1.WebApp{ObjectMeta: metav1.ObjectMeta{Name: "probe"}, Spec: v1alpha1.WebAppSpec{Image: "web:1"}}
+		probe := &v1alpha1.WebApp{
+			ObjectMeta: metav1.ObjectMeta{Name: "probe"},
+			Spec:       v1alpha1.WebAppSpec{Image: "web:1"},
+		}
 		probe, err := f.WebApps.Create(t.Context(), probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 		return errors.Join(err, e2e.Equal(probe.Spec.DrainTimeout, nil))
 	})

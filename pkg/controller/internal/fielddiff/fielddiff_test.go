@@ -90,7 +90,10 @@ func TestPathsOfARecursiveTypeAreBounded(t *testing.T) {
 	before, after := &object{}, &object{}
 	for range 100 {
 		before.Spec.Children = append(before.Spec.Children, node{Children: []node{{}}})
-		after.Spec.Children = append(after.Spec.Children, node{Inlined: &Inlined{}, Children: []node{{Inlined: &Inlined{}}}})
+		after.Spec.Children = append(after.Spec.Children, node{
+			Inlined:  &Inlined{},
+			Children: []node{{Inlined: &Inlined{}}},
+		})
 	}
 
 	if got := Paths(before, after); len(got) != maxPaths || got[0] != ".Spec.Children[0]" {

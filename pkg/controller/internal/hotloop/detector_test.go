@@ -181,31 +181,114 @@ func TestLoopOfThePackageComment(t *testing.T) {
 }
 
 func TestWhatHappensToASuspectedKey(t *testing.T) {
-	const own, reverted, spec, recreate = "run:a echo", "run:a echo set:a", "run:spec echo", "run:delete echo run:create echo"
+	const (
+		own      = "run:a echo"
+		reverted = "run:a echo set:a"
+		spec     = "run:spec echo"
+		recreate = "run:delete echo run:create echo"
+	)
 	for _, test := range []struct {
 		name, round, then string
 		wantEnqueued      bool // whether the last event enqueues the key
 		want              string
 	}{
-		{"an own write waits", own, "", false, "own write"},
-		{"a revert waits", reverted, "", false, "revert"},
-		{"a spec response waits", spec, "set:status", false, "own write"},
-		{"an edit enqueues the key", own, "set:b", true, "own write"},
-		{"an edit does not end the delay", own, "set:b run:a echo", false, "own write"},
-		{"after the delay, one echo enqueues the key", own, "wait due:a echo", true, "own write"},
-		{"the echo after that waits", own, "wait due:a echo run:a echo", false, "own write"},
-		{"an echo waits while an iteration is pending", spec, "wait due:spec echo run:spec set:status", false, "own write"},
-		{"a failure keeps its backoff", own, "wait fail:a echo", false, "own write"},
-		{"a failure without a write ends nothing", own, "wait fail wait due:a echo run:a echo", false, "own write"},
-		{"a repair is followed by the next delay at once", reverted, "wait due:a echo", false, "revert"},
-		{"a deletion after a long delay is an echo", recreate, "wait wait due:delete echo run:create echo", false, "revert"},
+		{name: "an own write waits", round: own, wantEnqueued: false, want: "own write"},
+		{name: "a revert waits", round: reverted, wantEnqueued: false, want: "revert"},
+		{name: "a spec response waits", round: spec, then: "set:status", wantEnqueued: false, want: "own write"},
+		{name: "an edit enqueues the key", round: own, then: "set:b", wantEnqueued: true, want: "own write"},
+		{
+			name:         "an edit does not end the delay",
+			round:        own,
+			then:         "set:b run:a echo",
+			wantEnqueued: false,
+			want:         "own write",
+		},
+		{
+			name:         "after the delay, one echo enqueues the key",
+			round:        own,
+			then:         "wait due:a echo",
+			wantEnqueued: true,
+			want:         "own write",
+		},
+		{
+			name:         "the echo after that waits",
+			round:        own,
+			then:         "wait due:a echo run:a echo",
+			wantEnqueued: false,
+			want:         "own write",
+		},
+		{
+			name:         "an echo waits while an iteration is pending",
+			round:        spec,
+			then:         "wait due:spec echo run:spec set:status",
+			wantEnqueued: false,
+			want:         "own write",
+		},
+		{
+			name:         "a failure keeps its backoff",
+			round:        own,
+			then:         "wait fail:a echo",
+			wantEnqueued: false,
+			want:         "own write",
+		},
+		{
+			name:         "a failure without a write ends nothing",
+			round:        own,
+			then:         "wait fail wait due:a echo run:a echo",
+			wantEnqueued: false,
+			want:         "own write",
+		},
+		{
+			name:         "a repair is followed by the next delay at once",
+			round:        reverted,
+			then:         "wait due:a echo",
+			wantEnqueued: false,
+			want:         "revert",
+		},
+		{
+			name:         "a deletion after a long delay is an echo",
+			round:        recreate,
+			then:         "wait wait due:delete echo run:create echo",
+			wantEnqueued: false,
+			want:         "revert",
+		},
 
-		{"the suspicion ends if the key stops writing", own, "wait due other", true, "none"},
-		{"it ends if the key writes only because time has passed", own, "wait due:a echo run wait due:a echo", true, "none"},
-		{"it ends if the other writer has left", reverted, "wait due:a echo wait due other", true, "none"},
-		{"it ends if the key only writes new work", own, "wait due:a echo " + strings.Repeat("run:a other echo run ", 100), true, "none"},
-		{"it ends if the key only fails", own, "wait fail wait fail wait fail wait fail other", true, "none"},
-		{"it ends if a reconcile is slow", own, "slow:a echo", true, "none"},
+		{
+			name:         "the suspicion ends if the key stops writing",
+			round:        own,
+			then:         "wait due other",
+			wantEnqueued: true,
+			want:         "none",
+		},
+		{
+			name:         "it ends if the key writes only because time has passed",
+			round:        own,
+			then:         "wait due:a echo run wait due:a echo",
+			wantEnqueued: true,
+			want:         "none",
+		},
+		{
+			name:         "it ends if the other writer has left",
+			round:        reverted,
+			then:         "wait due:a echo wait due other",
+			wantEnqueued: true,
+			want:         "none",
+		},
+		{
+			name:         "it ends if the key only writes new work",
+			round:        own,
+			then:         "wait due:a echo " + strings.Repeat("run:a other echo run ", 100),
+			wantEnqueued: true,
+			want:         "none",
+		},
+		{
+			name:         "it ends if the key only fails",
+			round:        own,
+			then:         "wait fail wait fail wait fail wait fail other",
+			wantEnqueued: true,
+			want:         "none",
+		},
+		{name: "it ends if a reconcile is slow", round: own, then: "slow:a echo", wantEnqueued: true, want: "none"},
 	} {
 		p := play(rounds(test.round) + test.then)
 

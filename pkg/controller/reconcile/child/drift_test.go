@@ -39,7 +39,8 @@ type driftFixture struct {
 func newDriftFixture(t *testing.T, drifted object) *driftFixture {
 	f := &driftFixture{t: t, cached: newInformer(), server: &scriptedServer{}}
 	f.set = child.NewSetOn(ownerKind, noOwners(), f.cached, f.server.client, fieldManager)
-	f.owner, f.events = &corev1.ServiceAccount{ObjectMeta: *newOwner().(*metav1.ObjectMeta)}, record.NewFakeRecorder(100)
+	f.owner = &corev1.ServiceAccount{ObjectMeta: *newOwner().(*metav1.ObjectMeta)}
+	f.events = record.NewFakeRecorder(100)
 	f.set.SetEvents(f.events)
 	f.cache(drifted)
 	return f
@@ -245,7 +246,10 @@ func TestContestedFieldDelaysNoOtherWrite(t *testing.T) {
 			cached: drifted, manifest: otherSettings, request: applyVersion7,
 		},
 		"another field": {
-			cached: changed(drifted, inShard("by-hand")), manifest: settings, request: applyVersion7, wantContested: true,
+			cached:        changed(drifted, inShard("by-hand")),
+			manifest:      settings,
+			request:       applyVersion7,
+			wantContested: true,
 		},
 		"another child": {
 			cached: recreated, manifest: settings, request: "apply prod/x uid=new-uid resourceVersion=7",

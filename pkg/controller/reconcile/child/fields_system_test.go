@@ -97,11 +97,18 @@ func TestOwnWriteIsCachedWithTheSameFieldsAsFromAWatch(t *testing.T) {
 		factory, written := newCache()
 		config = factory.ClientConfig()
 		config.ContentType = contentType
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x", Annotations: map[string]string{"a": "b"}}, Spec: corev1.PodSpec{
-			SchedulingGates: []corev1.PodSchedulingGate{{Name: "example.com/test"}}, AutomountServiceAccountToken: new(false),
-			ServiceAccountName: f.owner.Name, Containers: []corev1.Container{{Name: "a", Image: "a"}},
-			Volumes: []corev1.Volume{{Name: "a", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
-		}}
+		pod := &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: "x", Annotations: map[string]string{"a": "b"}},
+			Spec: corev1.PodSpec{
+				SchedulingGates:              []corev1.PodSchedulingGate{{Name: "example.com/test"}},
+				AutomountServiceAccountToken: new(false),
+				ServiceAccountName:           f.owner.Name,
+				Containers:                   []corev1.Container{{Name: "a", Image: "a"}},
+				Volumes: []corev1.Volume{
+					{Name: "a", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+				},
+			},
+		}
 		client := kubernetes.NewForConfigOrDie(config).CoreV1().Pods(f.owner.Namespace)
 
 		watches.holdDuring(func() {
@@ -153,7 +160,10 @@ func TestRetainedAnnotationMustBeCached(t *testing.T) {
 		scope, owner := setUpOwner[object](t, "Widget")
 
 		child.NewSet(owner, secrets, fake.NewClientset().CoreV1().Secrets,
-			child.Options{Informer: shared.Options{Fields: []string{field}}, Retain: []string{"metadata.annotations['a.b/c']"}})
+			child.Options{
+				Informer: shared.Options{Fields: []string{field}},
+				Retain:   []string{"metadata.annotations['a.b/c']"},
+			})
 
 		if err := scope.Err(); (err != nil) != wantError {
 			t.Errorf("with the field %s: got the error %v, want an error: %t", field, err, wantError)

@@ -134,7 +134,12 @@ func newEntry(manager string, operation metav1.ManagedFieldsOperationType, field
 
 // newOwner returns the owner prod/owner.
 func newOwner(changes ...change) metav1.Object {
-	owner := &metav1.ObjectMeta{Namespace: "prod", Name: "owner", UID: "owner-uid", CreationTimestamp: metav1.NewTime(ownerCreated)}
+	owner := &metav1.ObjectMeta{
+		Namespace:         "prod",
+		Name:              "owner",
+		UID:               "owner-uid",
+		CreationTimestamp: metav1.NewTime(ownerCreated),
+	}
 	for _, change := range changes {
 		change(owner)
 	}

@@ -52,9 +52,11 @@ func TestIdleApplyIsLinearInTheLengthOfAList(t *testing.T) {
 	}
 	for name := range longLists {
 		t.Run(name, func(t *testing.T) {
-			short, long := testing.AllocsPerRun(1, idleApply(t, name, 500)), testing.AllocsPerRun(1, idleApply(t, name, 2000))
+			short := testing.AllocsPerRun(1, idleApply(t, name, 500))
+			long := testing.AllocsPerRun(1, idleApply(t, name, 2000))
 			if long > 6*short {
-				t.Errorf("got %.0f allocations for 500 items and %.0f for 2,000, want about 4 times as many", short, long)
+				t.Errorf("got %.0f allocations for 500 items and %.0f for 2,000, want about 4 times as many",
+					short, long)
 			}
 		})
 	}

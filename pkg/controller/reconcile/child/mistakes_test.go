@@ -218,7 +218,8 @@ func TestFailedCreateBlocksOnlyALaterPruneOfItsReconcile(t *testing.T) {
 
 		list, err := kube.CoreV1().Secrets("prod").List(t.Context(), metav1.ListOptions{})
 		if err != nil || len(list.Items) != 1 || list.Items[0].Name != wantChild {
-			t.Errorf("with Prune first: %t: got %v and the error %v, want only the child %s", prunesFirst, list, err, wantChild)
+			t.Errorf("with Prune first: %t: got %v and the error %v, want only the child %s",
+				prunesFirst, list, err, wantChild)
 		}
 	}
 }

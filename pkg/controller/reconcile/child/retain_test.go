@@ -24,8 +24,16 @@ func TestRetainedPathMustExistInTheGoType(t *testing.T) {
 			valid:   []string{"spec.replicas", "spec.template.spec.containers", "spec.strategy.rollingUpdate.maxSurge"},
 			invalid: []string{"spec.replica", "spec.template.spec.containers.image"},
 		},
-		{child: &corev1.ResourceQuota{}, valid: []string{"spec.hard['limits.cpu']"}, invalid: []string{"spec.hard.limits.cpu"}},
-		{child: &corev1.PersistentVolume{}, valid: []string{"spec.csi.driver", "spec.claimRef"}, invalid: []string{"spec.csi.a"}},
+		{
+			child:   &corev1.ResourceQuota{},
+			valid:   []string{"spec.hard['limits.cpu']"},
+			invalid: []string{"spec.hard.limits.cpu"},
+		},
+		{
+			child:   &corev1.PersistentVolume{},
+			valid:   []string{"spec.csi.driver", "spec.claimRef"},
+			invalid: []string{"spec.csi.a"},
+		},
 		{child: &appsv1.ControllerRevision{}, valid: []string{"data.any.field"}},
 		{child: &unstructured.Unstructured{}, valid: []string{"data.tls.key"}},
 	} {

@@ -54,10 +54,14 @@ func TestAddPatchesOnlyIfTheFinalizerIsMissing(t *testing.T) {
 		wantVersion string
 	}{
 		"the first finalizer": {wantPatches: patch(`null`, `["ours"]`), wantVersion: "8"},
-		"others are kept":     {finalizers: []string{"theirs"}, wantPatches: patch(`["theirs"]`, `["theirs","ours"]`), wantVersion: "8"},
-		"already present":     {finalizers: []string{"ours"}, wantVersion: "7"},
-		"stale object":        {response: errConflict, wantPatches: patch(`null`, `["ours"]`)},
-		"deleted object":      {response: errNotFound, wantPatches: patch(`null`, `["ours"]`)},
+		"others are kept": {
+			finalizers:  []string{"theirs"},
+			wantPatches: patch(`["theirs"]`, `["theirs","ours"]`),
+			wantVersion: "8",
+		},
+		"already present": {finalizers: []string{"ours"}, wantVersion: "7"},
+		"stale object":    {response: errConflict, wantPatches: patch(`null`, `["ours"]`)},
+		"deleted object":  {response: errNotFound, wantPatches: patch(`null`, `["ours"]`)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, cached := &recordingClient{err: test.response}, newNode(test.finalizers)
@@ -91,12 +95,24 @@ func TestRemovePatchesOnlyIfTheFinalizerIsPresent(t *testing.T) {
 		wantPatches []string
 		wantErr     error
 	}{
-		"the last finalizer":   {finalizers: onlyOurs, wantPatches: patch(`["ours"]`, `[]`)},
-		"others are kept":      {finalizers: []string{"ours", "theirs"}, wantPatches: patch(`["ours","theirs"]`, `["theirs"]`)},
-		"already absent":       {finalizers: []string{"theirs"}},
-		"stale object":         {finalizers: onlyOurs, response: errConflict, wantPatches: patch(`["ours"]`, `[]`), wantErr: errConflict},
-		"deleted object":       {finalizers: onlyOurs, response: errNotFound, wantPatches: patch(`["ours"]`, `[]`)},
-		"undecodable response": {finalizers: onlyOurs, response: &informer.UndecodableError{}, wantPatches: patch(`["ours"]`, `[]`)},
+		"the last finalizer": {finalizers: onlyOurs, wantPatches: patch(`["ours"]`, `[]`)},
+		"others are kept": {
+			finalizers:  []string{"ours", "theirs"},
+			wantPatches: patch(`["ours","theirs"]`, `["theirs"]`),
+		},
+		"already absent": {finalizers: []string{"theirs"}},
+		"stale object": {
+			finalizers:  onlyOurs,
+			response:    errConflict,
+			wantPatches: patch(`["ours"]`, `[]`),
+			wantErr:     errConflict,
+		},
+		"deleted object": {finalizers: onlyOurs, response: errNotFound, wantPatches: patch(`["ours"]`, `[]`)},
+		"undecodable response": {
+			finalizers:  onlyOurs,
+			response:    &informer.UndecodableError{},
+			wantPatches: patch(`["ours"]`, `[]`),
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, cached := &recordingClient{err: test.response}, newNode(test.finalizers)

@@ -36,6 +36,8 @@ func (c *fakeClient) UpdateStatus(ctx context.Context, app *v1alpha1.WebApp, _ m
 func (c *fakeClient) Patch(_ context.Context, name string, patchType types.PatchType, data []byte, _ metav1.PatchOptions,
 	subresources ...string) (*v1alpha1.WebApp, error) {
 	c.requests = append(c.requests, "patch "+strings.Join(subresources, "/"))
-	c.patched.name, c.patched.patchType, c.patched.data = name, patchType, data
+	c.patched.name = name
+	c.patched.patchType = patchType
+	c.patched.data = data
 	return &v1alpha1.WebApp{}, c.err
 }

@@ -92,7 +92,9 @@ func TestUpdateNamesMistakes(t *testing.T) {
 }
 
 func TestBuiltInKindsAreRefused(t *testing.T) {
-	control, ctx, events := controlplane.ForTest(t, controlplane.Config{}), t.Context(), &record.FakeRecorder{}
+	control := controlplane.ForTest(t, controlplane.Config{})
+	ctx := t.Context()
+	events := &record.FakeRecorder{}
 	err := control.Apply(ctx, []byte(`
 {apiVersion: v1, kind: Node, metadata: {name: x, labels: {zone: a}, annotations: {note: b}}}
 ---
@@ -101,7 +103,8 @@ func TestBuiltInKindsAreRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kube, resource := kubernetes.NewForConfigOrDie(control.Config()), appsv1.SchemeGroupVersion.WithResource("deployments")
+	kube := kubernetes.NewForConfigOrDie(control.Config())
+	resource := appsv1.SchemeGroupVersion.WithResource("deployments")
 	nodes, deployments := kube.CoreV1().Nodes(), kube.AppsV1().Deployments("default")
 	untypedDeployments := dynamic.NewForConfigOrDie(control.Config()).Resource(resource).Namespace("default")
 	get := func() (*corev1.Node, *appsv1.Deployment, *unstructured.Unstructured) {

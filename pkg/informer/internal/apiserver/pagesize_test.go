@@ -89,7 +89,13 @@ func clientGoList(pageSize int64) listFunc {
 			return &metav1.List{ListMeta: metav1.ListMeta{Continue: string(continueToken.FindSubmatch(body)[1])}}, nil
 		})
 		p.PageSize = pageSize
-		backoff := wait.Backoff{Duration: 800 * time.Millisecond, Cap: 30 * time.Second, Factor: 2, Jitter: 1, Steps: 38}
+		backoff := wait.Backoff{
+			Duration: 800 * time.Millisecond,
+			Cap:      30 * time.Second,
+			Factor:   2,
+			Jitter:   1,
+			Steps:    38,
+		}
 		nextDelay := backoff.DelayWithReset(clock.RealClock{}, 2*time.Minute)
 		for {
 			if _, _, err := p.List(ctx, metav1.ListOptions{}); err == nil || !await.Delay(ctx, nextDelay()) {
@@ -119,7 +125,8 @@ func TestListEndsOnRandomServers(t *testing.T) {
 			t.Errorf("seed %d: the list has not ended after %v, and client-go's takes %v: %+v", s, never, peer, m)
 		} else if ours > 3*max(peer, m.outageEnd)+2*time.Minute {
 			slow++
-			t.Logf("seed %d: the list takes %v with the limits %v, and client-go's %v: %+v", s, ours, slices.Compact(limits), peer, m)
+			t.Logf("seed %d: the list takes %v with the limits %v, and client-go's %v: %+v",
+				s, ours, slices.Compact(limits), peer, m)
 		}
 	}
 	t.Logf("of %d lists, %d never end, and %d are slow", compared, endless, slow)
@@ -155,7 +162,8 @@ func TestOneFaultInTenRequestsShrinksNoPage(t *testing.T) {
 		took, limits := test.server.runOurs(t)
 
 		if sizes := len(slices.Compact(limits)); took > 3*time.Minute || sizes != 1 {
-			t.Errorf("%s: the list took %v with %d page sizes, want at most 3 minutes with one size", test.fault, took, sizes)
+			t.Errorf("%s: the list took %v with %d page sizes, want at most 3 minutes with one size",
+				test.fault, took, sizes)
 		}
 	}
 }
@@ -171,13 +179,17 @@ func TestPageSizes(t *testing.T) {
 		expected int
 		want     []int
 	}{
-		"Events":                     {server: healthyServer("events", 1200), want: []int{500, 500, 500}},
-		"Events of the newer API":    {server: healthyServer("events.events.k8s.io", 1200), want: []int{500, 500, 500}},
-		"Events after a compaction":  {server: compacted, want: []int{500, 500, 50_000}},
-		"a custom resource":          {server: healthyServer("events.example.com", 1200), want: []int{50_000}},
-		"many objects":               {server: healthyServer("pods", 120_000), want: []int{50_000, 50_000, 50_000}},
-		"more objects than expected": {server: healthyServer("pods", 100_000), expected: 30_000, want: []int{60_000, 50_000}},
-		"a cut after 599 objects":    {server: slowLink, want: []int{50_000, 449, 449, 449}},
+		"Events":                    {server: healthyServer("events", 1200), want: []int{500, 500, 500}},
+		"Events of the newer API":   {server: healthyServer("events.events.k8s.io", 1200), want: []int{500, 500, 500}},
+		"Events after a compaction": {server: compacted, want: []int{500, 500, 50_000}},
+		"a custom resource":         {server: healthyServer("events.example.com", 1200), want: []int{50_000}},
+		"many objects":              {server: healthyServer("pods", 120_000), want: []int{50_000, 50_000, 50_000}},
+		"more objects than expected": {
+			server:   healthyServer("pods", 100_000),
+			expected: 30_000,
+			want:     []int{60_000, 50_000},
+		},
+		"a cut after 599 objects": {server: slowLink, want: []int{50_000, 449, 449, 449}},
 	} {
 		_, got := test.server.run(t, func(ctx context.Context, c Client) {
 			// The size must not depend on how many objects the caller keeps.

@@ -20,14 +20,17 @@ func TestReadThatStartedBeforeAWriteDoesNotResolveIt(t *testing.T) {
 		time.Sleep(time.Second)
 		<-u.Add(a)
 		if got, want := time.Since(start), 4*time.Second; got != want || u.Has(a) {
-			t.Errorf("got the key resolved after %v (still uncertain: %t), want it after two reads, %v", got, u.Has(a), want)
+			t.Errorf("got the key resolved after %v (still uncertain: %t), want it after two reads, %v",
+				got, u.Has(a), want)
 		}
 	})
 }
 
 func TestKeyThatCannotBeReadHoldsUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		u, bad, good := NewUncertainKeys(), "bad", "good"
+		u := NewUncertainKeys()
+		bad := "bad"
+		good := "good"
 		go u.Run(t.Context(), func(_ context.Context, key string) error {
 			if key == bad {
 				return errors.New("refused")

@@ -22,30 +22,91 @@ func TestPlanAfterEarlierWatches(t *testing.T) {
 		want       Plan
 		wantRelist bool
 	}{
-		{"the first watch is regular", nil, regular(65 * s), false},
-		{"a silent watch is followed by a test", []Result{silent}, test(10 * s), false},
-		{"its earlier events do not matter", []Result{{End: TimedOut, HasDelivered: true}}, test(10 * s), false},
-		{"the test shows that the resource was quiet", []Result{silent, passedTest(3 * s)}, regular(65 * s), false},
-		{"the test is silent too", []Result{silent, silent}, test(20 * s), false},
-		{"the test on a new connection is silent too", []Result{silent, silent, silent}, test(40 * s), true},
-		{"the timeout has a limit", make([]Result, 100), test(160 * s), true},
+		{reason: "the first watch is regular", want: regular(65 * s), wantRelist: false},
+		{
+			reason:     "a silent watch is followed by a test",
+			earlier:    []Result{silent},
+			want:       test(10 * s),
+			wantRelist: false,
+		},
+		{
+			reason:     "its earlier events do not matter",
+			earlier:    []Result{{End: TimedOut, HasDelivered: true}},
+			want:       test(10 * s),
+			wantRelist: false,
+		},
+		{
+			reason:     "the test shows that the resource was quiet",
+			earlier:    []Result{silent, passedTest(3 * s)},
+			want:       regular(65 * s),
+			wantRelist: false,
+		},
+		{reason: "the test is silent too", earlier: []Result{silent, silent}, want: test(20 * s), wantRelist: false},
+		{
+			reason:     "the test on a new connection is silent too",
+			earlier:    []Result{silent, silent, silent},
+			want:       test(40 * s),
+			wantRelist: true,
+		},
+		{reason: "the timeout has a limit", earlier: make([]Result, 100), want: test(160 * s), wantRelist: true},
 
-		{"the watches were only late", []Result{silent, silent, silent, lateTest}, regular(125 * s), false},
-		{"a late watch gets a longer test", []Result{lateTest, silent}, test(70 * s), false},
-		{"a broken watch does not show the delay", []Result{lateTest, {End: Broken, HasDelivered: true}}, regular(125 * s), false},
-		{"a punctual watch ends the delay", []Result{lateTest, {End: Closed, Planned: hour, Lasted: hour}}, regular(65 * s), false},
+		{
+			reason:     "the watches were only late",
+			earlier:    []Result{silent, silent, silent, lateTest},
+			want:       regular(125 * s),
+			wantRelist: false,
+		},
+		{
+			reason:     "a late watch gets a longer test",
+			earlier:    []Result{lateTest, silent},
+			want:       test(70 * s),
+			wantRelist: false,
+		},
+		{
+			reason:     "a broken watch does not show the delay",
+			earlier:    []Result{lateTest, {End: Broken, HasDelivered: true}},
+			want:       regular(125 * s),
+			wantRelist: false,
+		},
+		{
+			reason:     "a punctual watch ends the delay",
+			earlier:    []Result{lateTest, {End: Closed, Planned: hour, Lasted: hour}},
+			want:       regular(65 * s),
+			wantRelist: false,
+		},
 
-		{"an early end without events proves nothing", []Result{{End: Closed, Planned: hour, Lasted: 45 * s}}, test(10 * s), false},
-		{"a lost connection proves nothing", []Result{silent, {End: Broken, Planned: 3 * s, Lasted: 9 * s}}, test(20 * s), false},
-		{"an immediate error is a failure", []Result{{End: ErrorEvent, Planned: hour}}, test(10 * s), false},
-		{"a later error is no failure", []Result{{End: ErrorEvent, Planned: hour, Lasted: 90 * s}}, regular(65 * s), false},
+		{
+			reason:     "an early end without events proves nothing",
+			earlier:    []Result{{End: Closed, Planned: hour, Lasted: 45 * s}},
+			want:       test(10 * s),
+			wantRelist: false,
+		},
+		{
+			reason:     "a lost connection proves nothing",
+			earlier:    []Result{silent, {End: Broken, Planned: 3 * s, Lasted: 9 * s}},
+			want:       test(20 * s),
+			wantRelist: false,
+		},
+		{
+			reason:     "an immediate error is a failure",
+			earlier:    []Result{{End: ErrorEvent, Planned: hour}},
+			want:       test(10 * s),
+			wantRelist: false,
+		},
+		{
+			reason:     "a later error is no failure",
+			earlier:    []Result{{End: ErrorEvent, Planned: hour, Lasted: 90 * s}},
+			want:       regular(65 * s),
+			wantRelist: false,
+		},
 	} {
 		var history History
 		for _, r := range c.earlier {
 			history = history.After(r)
 		}
 		if got := history.Next(DefaultIdleTimeout); got != c.want || history.NeedsRelist() != c.wantRelist {
-			t.Errorf("%s: got %+v and a relist: %t, want %+v and %t", c.reason, got, history.NeedsRelist(), c.want, c.wantRelist)
+			t.Errorf("%s: got %+v and a relist: %t, want %+v and %t",
+				c.reason, got, history.NeedsRelist(), c.want, c.wantRelist)
 		}
 	}
 }

@@ -31,7 +31,8 @@ func TestWhatIsTheSameInAllRuns(t *testing.T) {
 		findings := b.CompareState(0, newTestRun(t, 4).state(manifests...))
 
 		if len(findings)+len(b.NotCompared()) > 0 {
-			t.Errorf("%s: got the findings %q, and %q not compared, want none", reason, describeAll(findings), b.NotCompared())
+			t.Errorf("%s: got the findings %q, and %q not compared, want none",
+				reason, describeAll(findings), b.NotCompared())
 		}
 	}
 }
@@ -42,36 +43,98 @@ func TestCompareState(t *testing.T) {
 		reason, baseline, got string
 		want                  []string
 	}{
-		{"a number with ten digits is not a time", "spec: {v: 1073741824}", "spec: {v: 2147483648}",
-			[]string{"Foo/a .spec.v: got 2147483648, expected 1073741824"}},
-		{"a time far from the present", "spec: {v: '2030-01-01T00:00:00Z'}", "spec: {v: '2031-01-01T00:00:00Z'}",
-			[]string{`Foo/a .spec.v: got "2031-01-01T00:00:00Z", expected "2030-01-01T00:00:00Z"`}},
-		{"a time that the scenario has set", "spec: {v: '2026-01-01T09:00:00Z'}", "spec: {v: '$NOW'}",
-			[]string{`Foo/a .spec.v: got "<time>", expected "2026-01-01T09:00:00Z"`}},
-		{"a UUID of no object", "spec: {v: aaaaaaaa-0000-0000-0000-000000000000}", "spec: {v: $UID1}",
-			[]string{`Foo/a .spec.v: got "<UID of Foo/a>", expected "aaaaaaaa-0000-0000-0000-000000000000"`}},
-		{"a string is not a number", "spec: {v: 1}", "spec: {v: '1'}", []string{`Foo/a .spec.v: got "1", expected 1`}},
-		{"an empty rule allows all", "spec: {x: 1}", "spec: {x: 1, ingress: [{}]}",
-			[]string{"Foo/a .spec.ingress[0]: got {}, expected none"}},
-		{"an empty selector selects all", "spec: {x: 1, selector: {}}", "spec: {x: 1}",
-			[]string{"Foo/a .spec.selector: got none, expected {}"}},
-		{"an empty list", "spec: {x: 1}", "spec: {x: 1, list: []}", []string{"Foo/a .spec.list: got [], expected none"}},
-		{"a map that gets its first key", "spec: {}", "spec: {x: 1}", []string{"Foo/a .spec.x: got 1, expected none"}},
-		{"null is the same as absent", "spec: {x: 1}", "spec: {x: 1, z: null}", nil},
-		{"the order of named items", "spec: {env: [" + a + "," + b + "]}", "spec: {env: [" + b + "," + a + "]}",
-			[]string{"Foo/a .spec.env(order): got b, a, expected a, b"}},
-		{"one more named item shifts no other", "spec: {env: [" + a + "," + b + "]}", "spec: {env: [{name: c}," + a + "," + b + "]}",
-			[]string{`Foo/a .spec.env[c].name: got "c", expected none`}},
-		{"items with the same name", "spec: {m: [{name: a, p: 1}, {name: a, p: 2}]}", "spec: {m: [{name: a, p: 2}, {name: a, p: 2}]}",
-			[]string{"Foo/a .spec.m[0].p: got 2, expected 1"}},
-		{"the order of conditions", "status: {conditions: [{type: A}, {type: B}]}", "status: {conditions: [{type: B}, {type: A}]}", nil},
-		{"a field that only begins with status", "statusCode: 1", "statusCode: 2", []string{"Foo/a .statusCode: got 2, expected 1"}},
-		{"a random value", "spec: {password: $RANDOM}", "spec: {password: other}", nil},
-		{"a random value that is missing", "spec: {x: 1, password: $RANDOM}", "spec: {x: 1}",
-			[]string{`Foo/a .spec.password: got none, expected "xk7p1"`}},
-		{"a random key", "spec: {$RANDOM: a, stable: b}", "spec: {$RANDOM: a, stable: b}", nil},
-		{"a stable key beside a random one", "spec: {$RANDOM: a, stable: b}", "spec: {$RANDOM: a, stable: c}",
-			[]string{`Foo/a .spec.stable: got "c", expected "b"`}},
+		{
+			reason:   "a number with ten digits is not a time",
+			baseline: "spec: {v: 1073741824}",
+			got:      "spec: {v: 2147483648}",
+			want:     []string{"Foo/a .spec.v: got 2147483648, expected 1073741824"},
+		},
+		{
+			reason:   "a time far from the present",
+			baseline: "spec: {v: '2030-01-01T00:00:00Z'}",
+			got:      "spec: {v: '2031-01-01T00:00:00Z'}",
+			want:     []string{`Foo/a .spec.v: got "2031-01-01T00:00:00Z", expected "2030-01-01T00:00:00Z"`},
+		},
+		{
+			reason:   "a time that the scenario has set",
+			baseline: "spec: {v: '2026-01-01T09:00:00Z'}",
+			got:      "spec: {v: '$NOW'}",
+			want:     []string{`Foo/a .spec.v: got "<time>", expected "2026-01-01T09:00:00Z"`},
+		},
+		{
+			reason:   "a UUID of no object",
+			baseline: "spec: {v: aaaaaaaa-0000-0000-0000-000000000000}",
+			got:      "spec: {v: $UID1}",
+			want:     []string{`Foo/a .spec.v: got "<UID of Foo/a>", expected "aaaaaaaa-0000-0000-0000-000000000000"`},
+		},
+		{
+			reason:   "a string is not a number",
+			baseline: "spec: {v: 1}",
+			got:      "spec: {v: '1'}",
+			want:     []string{`Foo/a .spec.v: got "1", expected 1`},
+		},
+		{reason: "an empty rule allows all", baseline: "spec: {x: 1}", got: "spec: {x: 1, ingress: [{}]}",
+			want: []string{"Foo/a .spec.ingress[0]: got {}, expected none"}},
+		{reason: "an empty selector selects all", baseline: "spec: {x: 1, selector: {}}", got: "spec: {x: 1}",
+			want: []string{"Foo/a .spec.selector: got none, expected {}"}},
+		{
+			reason:   "an empty list",
+			baseline: "spec: {x: 1}",
+			got:      "spec: {x: 1, list: []}",
+			want:     []string{"Foo/a .spec.list: got [], expected none"},
+		},
+		{
+			reason:   "a map that gets its first key",
+			baseline: "spec: {}",
+			got:      "spec: {x: 1}",
+			want:     []string{"Foo/a .spec.x: got 1, expected none"},
+		},
+		{reason: "null is the same as absent", baseline: "spec: {x: 1}", got: "spec: {x: 1, z: null}", want: nil},
+		{
+			reason:   "the order of named items",
+			baseline: "spec: {env: [" + a + "," + b + "]}",
+			got:      "spec: {env: [" + b + "," + a + "]}",
+			want:     []string{"Foo/a .spec.env(order): got b, a, expected a, b"},
+		},
+		{
+			reason:   "one more named item shifts no other",
+			baseline: "spec: {env: [" + a + "," + b + "]}",
+			got:      "spec: {env: [{name: c}," + a + "," + b + "]}",
+			want:     []string{`Foo/a .spec.env[c].name: got "c", expected none`},
+		},
+		{
+			reason:   "items with the same name",
+			baseline: "spec: {m: [{name: a, p: 1}, {name: a, p: 2}]}",
+			got:      "spec: {m: [{name: a, p: 2}, {name: a, p: 2}]}",
+			want:     []string{"Foo/a .spec.m[0].p: got 2, expected 1"},
+		},
+		{
+			reason:   "the order of conditions",
+			baseline: "status: {conditions: [{type: A}, {type: B}]}",
+			got:      "status: {conditions: [{type: B}, {type: A}]}",
+			want:     nil,
+		},
+		{
+			reason:   "a field that only begins with status",
+			baseline: "statusCode: 1",
+			got:      "statusCode: 2",
+			want:     []string{"Foo/a .statusCode: got 2, expected 1"},
+		},
+		{reason: "a random value", baseline: "spec: {password: $RANDOM}", got: "spec: {password: other}", want: nil},
+		{reason: "a random value that is missing", baseline: "spec: {x: 1, password: $RANDOM}", got: "spec: {x: 1}",
+			want: []string{`Foo/a .spec.password: got none, expected "xk7p1"`}},
+		{
+			reason:   "a random key",
+			baseline: "spec: {$RANDOM: a, stable: b}",
+			got:      "spec: {$RANDOM: a, stable: b}",
+			want:     nil,
+		},
+		{
+			reason:   "a stable key beside a random one",
+			baseline: "spec: {$RANDOM: a, stable: b}",
+			got:      "spec: {$RANDOM: a, stable: c}",
+			want:     []string{`Foo/a .spec.stable: got "c", expected "b"`},
+		},
 	} {
 		got := baselineOf(t, foo(test.baseline)).CompareState(0, newTestRun(t, 4).state(foo(test.got)))
 
@@ -183,14 +246,35 @@ func TestFilterSkippedStep(t *testing.T) {
 		baseline, got, missed []string // missed is the state of the run that skipped the step.
 		want                  []string
 	}{
-		{"one more object is left over", []string{a}, []string{a, b}, nil, []string{"Pod/b"}},
-		{"one object less is history", []string{a, b}, []string{a}, nil, nil},
-		{"another object is history", []string{a}, []string{b}, nil, nil},
-		{"an object of another kind is left over", []string{a}, []string{"kind: Job, metadata: {name: a}"}, nil, []string{"Job/a"}},
-		{"one more field is left over", []string{a}, []string{a + ", spec: {x: 1}"}, nil, []string{"Pod/a .spec.x"}},
-		{"another value is history", []string{a + ", x: 2"}, []string{a + ", x: 1"}, []string{a + ", x: 0"}, nil},
-		{"a value that missing the step leaves right", []string{a + ", x: 2"}, []string{a + ", x: 1"}, []string{a + ", x: 2"},
-			[]string{"Pod/a .x"}},
+		{reason: "one more object is left over", baseline: []string{a}, got: []string{a, b}, want: []string{"Pod/b"}},
+		{reason: "one object less is history", baseline: []string{a, b}, got: []string{a}, want: nil},
+		{reason: "another object is history", baseline: []string{a}, got: []string{b}, want: nil},
+		{
+			reason:   "an object of another kind is left over",
+			baseline: []string{a},
+			got:      []string{"kind: Job, metadata: {name: a}"},
+			want:     []string{"Job/a"},
+		},
+		{
+			reason:   "one more field is left over",
+			baseline: []string{a},
+			got:      []string{a + ", spec: {x: 1}"},
+			want:     []string{"Pod/a .spec.x"},
+		},
+		{
+			reason:   "another value is history",
+			baseline: []string{a + ", x: 2"},
+			got:      []string{a + ", x: 1"},
+			missed:   []string{a + ", x: 0"},
+			want:     nil,
+		},
+		{
+			reason:   "a value that missing the step leaves right",
+			baseline: []string{a + ", x: 2"},
+			got:      []string{a + ", x: 1"},
+			missed:   []string{a + ", x: 2"},
+			want:     []string{"Pod/a .x"},
+		},
 	} {
 		baseline, skipped := baselineOf(t, test.baseline...), SkippedStep{}
 		if test.missed != nil {
@@ -205,7 +289,8 @@ func TestFilterSkippedStep(t *testing.T) {
 			got = append(got, f.Field.String())
 		}
 		if diff := cmp.Diff(test.want, got); diff != "" || len(kept)+len(causedBySkip) != len(findings) {
-			t.Errorf("%s: got %q as caused by the skipped step, and the findings (-want +got):\n%s", test.reason, causedBySkip, diff)
+			t.Errorf("%s: got %q as caused by the skipped step, and the findings (-want +got):\n%s",
+				test.reason, causedBySkip, diff)
 		}
 	}
 }

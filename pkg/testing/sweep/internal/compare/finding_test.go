@@ -34,9 +34,17 @@ func TestOnlyValuesAreRedacted(t *testing.T) {
 	field := Field{"Foo/example", ".metadata.annotations.example.com/createdAt"}
 	const prefix = "Foo/example .metadata.annotations.example.com/createdAt: "
 	for want, f := range map[string]Finding{
-		prefix + `got "<hidden>", expected none`:          {Field: field, Got: []string{`"example"`}},
-		prefix + `.example is "<hidden>"`:                 {Kind: Failed, Field: field, Message: ".example is", Detail: `"example"`},
-		"Secret/a .data.pin: got <hidden>, expected none": {Field: Field{"Secret/a", ".data.pin"}, Got: []string{`"1"`}},
+		prefix + `got "<hidden>", expected none`: {Field: field, Got: []string{`"example"`}},
+		prefix + `.example is "<hidden>"`: {
+			Kind:    Failed,
+			Field:   field,
+			Message: ".example is",
+			Detail:  `"example"`,
+		},
+		"Secret/a .data.pin: got <hidden>, expected none": {
+			Field: Field{"Secret/a", ".data.pin"},
+			Got:   []string{`"1"`},
+		},
 	} {
 		if got := f.Describe(redact); got != want {
 			t.Errorf("got %q, want %q", got, want)

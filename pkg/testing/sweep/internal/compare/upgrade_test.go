@@ -31,19 +31,29 @@ func TestCompareUpgrade(t *testing.T) {
 				"which rolls out the pods"},
 		},
 		{
-			reason: "another order in the template", before: web("env: [{name: a}, {name: b}]"), after: web("env: [{name: b}, {name: a}]"),
-			want: []string{"Deployment/web .spec.template.env(order): has changed from a, b to b, a, which rolls out the pods"},
+			reason: "another order in the template",
+			before: web("env: [{name: a}, {name: b}]"),
+			after:  web("env: [{name: b}, {name: a}]"),
+			want:   []string{"Deployment/web .spec.template.env(order): has changed from a, b to b, a, which rolls out the pods"},
 		},
 		{
-			reason: "the template is changed and changed back", before: web("a: 1"), between: web("a: 2"), after: web("a: 1"),
-			want: []string{"Deployment/web .spec.template.a: has changed from 1 to 2, which rolls out the pods"},
+			reason:  "the template is changed and changed back",
+			before:  web("a: 1"),
+			between: web("a: 2"),
+			after:   web("a: 1"),
+			want:    []string{"Deployment/web .spec.template.a: has changed from 1 to 2, which rolls out the pods"},
 		},
 		{
 			reason: "one of two fields is accepted", before: web("a: 1, b: 1"), after: web("a: 2, b: 2"),
 			ignore: []string{".spec.template.a"},
 			want:   []string{"Deployment/web .spec.template.b: has changed from 1 to 2, which rolls out the pods"},
 		},
-		{reason: "any rollout is accepted", before: web("a: 1"), after: web("a: 2"), ignore: []string{"Deployment/web (rollouts)"}},
+		{
+			reason: "any rollout is accepted",
+			before: web("a: 1"),
+			after:  web("a: 2"),
+			ignore: []string{"Deployment/web (rollouts)"},
+		},
 		{
 			reason: "a value of a Secret", before: secret("pin: MQ=="), after: secret("pin: Mg=="),
 			want: []string{"Secret/a .data.pin: has changed"},
@@ -52,7 +62,11 @@ func TestCompareUpgrade(t *testing.T) {
 			reason: "a new key of a Secret", before: secret("pin: MQ=="), after: secret("pin: MQ==, more: Mg=="),
 			wantOther: []string{"Secret/a .data.more: has changed from none to <hidden>"},
 		},
-		{reason: "a deleted object", before: pod("$UID1", "a"), want: []string{"Pod/a (deletions): the upgrade deleted the object"}},
+		{
+			reason: "a deleted object",
+			before: pod("$UID1", "a"),
+			want:   []string{"Pod/a (deletions): the upgrade deleted the object"},
+		},
 		{
 			reason: "an object that is still being deleted", before: pod("$UID1", "a"),
 			after: "kind: Pod, metadata: {name: a, uid: $UID1, deletionTimestamp: '$NOW'}",
@@ -65,8 +79,9 @@ func TestCompareUpgrade(t *testing.T) {
 		},
 		{reason: "a new object", after: pod("$UID1", "a"), wantOther: []string{"Pod/a: was created"}},
 		{
-			reason: "another field, but not a timestamp",
-			before: foo("status: {version: 1, at: '2026-01-01T11:00:00Z'}"), after: foo("status: {version: 2, at: '$NOW'}"),
+			reason:    "another field, but not a timestamp",
+			before:    foo("status: {version: 1, at: '2026-01-01T11:00:00Z'}"),
+			after:     foo("status: {version: 2, at: '$NOW'}"),
 			wantOther: []string{"Foo/a .status.version: has changed from 1 to 2"},
 		},
 	} {
