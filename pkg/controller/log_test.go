@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -32,6 +33,7 @@ func TestWhichFailuresAreLoggedAsErrors(t *testing.T) {
 		"a conflict that lasts":         {results: times(5, conflict), wantErrors: 2},
 		"a success between conflicts":   {results: []error{conflict, conflict, nil, conflict, conflict}},
 		"a conflict and an error":       {results: []error{errors.Join(conflict, errDown)}, wantErrors: 1},
+		"a retry in an hour":            {results: []error{RetryAfter(deleted, time.Hour)}, wantErrors: 1},
 		"a terminal conflict":           {results: []error{TerminalError(conflict)}, wantErrors: 1},
 		"a stale owner that lasts":      {results: times(4, writes.ErrOwnerStale), wantErrors: 1},
 		"a NotFound that lasts":         {results: times(4, deleted), wantErrors: 1},
