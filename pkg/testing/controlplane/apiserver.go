@@ -64,7 +64,7 @@ func (c *ControlPlane) makeCredentials() error {
 
 func (c *ControlPlane) newAPIServer(port, etcdURL string) *process {
 	ready := func(ctx context.Context) error {
-		_, err := c.request(ctx, http.MethodGet, "https://127.0.0.1:"+port+"/readyz", nil)
+		_, err := request(ctx, c.client, http.MethodGet, "https://127.0.0.1:"+port+"/readyz", nil)
 		return err
 	}
 	args := []string{
