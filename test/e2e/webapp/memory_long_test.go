@@ -5,6 +5,7 @@ package webapp
 import (
 	"flag"
 	"fmt"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -113,9 +114,8 @@ func TestLargestPodsFitTheMemoryLimit(t *testing.T) {
 	})
 }
 
-// A tenant can create a Deployment that looks like the child of a small WebApp. Its selector and its
-// port make every apply fail. The test raises --workers-per-namespace, because a tenant with two
-// namespaces can occupy all five workers.
+// A tenant can create a Deployment that looks like the child of a small WebApp. The test raises
+// --workers-per-namespace, because a tenant with two namespaces can occupy all five workers.
 func TestForgedDeploymentsFitTheMemoryLimit(t *testing.T) {
 	for name, inflate := range map[string]func(*appsv1.Deployment){
 		"volume sources": func(d *appsv1.Deployment) {
@@ -125,10 +125,7 @@ func TestForgedDeploymentsFitTheMemoryLimit(t *testing.T) {
 			d.Spec.Template.Spec.Volumes = []corev1.Volume{volume}
 		},
 		"managed fields": func(d *appsv1.Deployment) {
-			nested := `"f:#":` + strings.Repeat(`{"f:":`, 100) + `{}` + strings.Repeat(`}`, 100)
-			d.ManagedFields[0].Manager = "steadwatch-webapp"
-			d.ManagedFields[0].Operation = metav1.ManagedFieldsOperationApply
-			d.ManagedFields[0].FieldsV1 = metav1.NewFieldsV1(`{` + repeat(2000, nested) + `}`)
+			forgeControllerEntry(d, nestedFields(2000))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -136,16 +133,7 @@ func TestForgedDeploymentsFitTheMemoryLimit(t *testing.T) {
 			names := []string{"a", "b", "c", "d", "e"}
 			for _, name := range names {
 				f.ApplyWebApp(name, "", "")
-				app, err := f.WebApps.Get(t.Context(), name, metav1.GetOptions{})
-				f.Must(err)
-				d := e2e.NewDeployment(name)
-				d.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(app, v1alpha1.SchemeGroupVersion.WithKind("WebApp"))}
-				d.Spec.Template.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 1}}
-				d, err = f.Deployments().Create(t.Context(), d, metav1.CreateOptions{})
-				f.Must(err)
-				inflate(d)
-				_, err = f.Deployments().Update(t.Context(), d, metav1.UpdateOptions{})
-				f.Must(err)
+				forgeDeployment(f, name, inflate)
 			}
 
 			checkPeakRSS(f, 480, func(p *e2e.Process, _ string) {
@@ -156,6 +144,114 @@ func TestForgedDeploymentsFitTheMemoryLimit(t *testing.T) {
 			}, "--workers-per-namespace=5")
 		})
 	}
+}
+
+// The tenant forges the list keys in the managedFields of one Deployment. Every apply fails, so the
+// restarted process reads the same keys. A WebApp in another namespace must become Ready meanwhile.
+func TestForgedKeysFitTheMemoryLimit(t *testing.T) {
+	variables := container(`"env": [` + repeat(3000, `{"name":"v#"}`) + `]`)
+	keyOfContainer := func(key, variables string) string {
+		return `"f:containers":{` + strconv.Quote("k:{"+key+"}") + `:{".":{},"f:env":{` + variables + `}}}`
+	}
+	const oneVariable = `"k:{\"name\":\"x\"}":{}`
+	volumes, keyOfVolume := volumesWithDifferentFields()
+	for name, test := range map[string]struct{ spec, podFields string }{
+		"a long key": {variables, keyOfContainer(`"name":"a","x":"`+strings.Repeat("x", 450_000)+`"`, oneVariable)},
+		"many combinations of key fields": {
+			`"template": {"spec": {"containers": [{"name": "a"}], "volumes": [` + volumes + `]}}`,
+			`"f:volumes":{` + keyOfVolume + `:{},` + numberedValues(36_000) + `}`,
+		},
+		"a long key and many nested fields": {
+			variables, keyOfContainer(`"name":"a","x":"`+strings.Repeat("x", 1100)+`"`, oneVariable) + `,"f:x":` + nestedFields(700),
+		},
+		"a deep key":     {variables, keyOfContainer(`"name":"a","x":`+strings.Repeat("[", 5000)+strings.Repeat("]", 5000), oneVariable)},
+		"a map in a key": {variables, keyOfContainer(`"name":"a","x":{`+repeat(30_000, `"#":1`)+`}`, oneVariable)},
+		"one key for all containers": {
+			`"template": {"spec": {"containers": [{"name":"a"},` + repeat(63, `{"name":"c#","image":"a","env":[{"name":"v"}]}`) + `]}}`,
+			keyOfContainer(`"x":1`, numberedValues(36_000)),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{CRDs: []string{"../../../manifests/crd"}}))
+			tenant := e2e.NewFixture(t, f.ControlPlane)
+			tenant.ApplyWebApp("forged", "", test.spec)
+			d := forgeDeployment(tenant, "forged", func(d *appsv1.Deployment) {
+				forgeControllerEntry(d, `{"f:spec":{"f:template":{"f:spec":{`+test.podFields+`}}}}`)
+			})
+			if size := d.ManagedFields[0].Size(); size < len(test.podFields) || size > 500<<10 {
+				t.Fatalf("got an entry of %d bytes, want the forged entry, within the size that Apply accepts", size)
+			}
+			f.CreateApp()
+
+			checkPeakRSS(f, 128, func(p *e2e.Process, image string) {
+				f.PatchApp(`{"image": "` + image + `"}`)
+				f.WaitForDeployment("the new image", e2e.HasImage(image))
+				f.RollOut()
+				f.WaitForCondition("Ready", "True Available")
+				awaitCondition(tenant, "forged", "False Invalid")
+				f.WaitForResponse("http://"+p.DebugAddress+"/debug/explain?kind=webapp&key="+tenant.Namespace+"/forged", "failing for")
+			}, "--namespaces=")
+		})
+	}
+}
+
+// volumesWithDifferentFields returns the 638 volumes that have up to five of ten sources, and a key
+// that names all ten sources.
+func volumesWithDifferentFields() (volumes, key string) {
+	sources := []string{
+		"configMap", "downwardAPI", "emptyDir", "ephemeral", "fc", "flocker", "image", "projected", "secret", "storageos",
+	}
+	var items []string
+	for combination := range uint(1) << len(sources) {
+		if bits.OnesCount(combination) > 5 {
+			continue
+		}
+		fields := fmt.Sprintf(`"name":"v%d"`, combination)
+		for bit, source := range sources {
+			if combination&(1<<bit) != 0 {
+				fields += `,"` + source + `":{}`
+			}
+		}
+		items = append(items, "{"+fields+"}")
+	}
+	return strings.Join(items, ","), strconv.Quote(`k:{"` + strings.Join(sources, `":1,"`) + `":1}`)
+}
+
+// nestedFields returns managedFields with count invented fields, each of which is nested 100 deep.
+func nestedFields(count int) string {
+	return `{` + repeat(count, `"f:#":`+strings.Repeat(`{"f:":`, 100)+`{}`+strings.Repeat(`}`, 100)) + `}`
+}
+
+// numberedValues returns count of the shortest list elements that managedFields can hold.
+func numberedValues(count int) string {
+	elements := make([]string, count)
+	for n := range elements {
+		elements[n] = fmt.Sprintf(`"v:%d":{}`, n)
+	}
+	return strings.Join(elements, ",")
+}
+
+// forgeDeployment creates a Deployment that looks like the child of the named WebApp, and updates it
+// with change. The Deployment's selector and its port make every apply fail.
+func forgeDeployment(f *e2e.Fixture, name string, change func(*appsv1.Deployment)) *appsv1.Deployment {
+	app, err := f.WebApps.Get(f.Context(), name, metav1.GetOptions{})
+	f.Must(err)
+	d := e2e.NewDeployment(name)
+	d.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(app, v1alpha1.SchemeGroupVersion.WithKind("WebApp"))}
+	d.Spec.Template.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 1}}
+	d, err = f.Deployments().Create(f.Context(), d, metav1.CreateOptions{})
+	f.Must(err)
+	change(d)
+	d, err = f.Deployments().Update(f.Context(), d, metav1.UpdateOptions{})
+	f.Must(err)
+	return d
+}
+
+// forgeControllerEntry makes the managedFields of d claim that the controller has applied fields.
+func forgeControllerEntry(d *appsv1.Deployment, fields string) {
+	d.ManagedFields[0].Manager = "steadwatch-webapp"
+	d.ManagedFields[0].Operation = metav1.ManagedFieldsOperationApply
+	d.ManagedFields[0].FieldsV1 = metav1.NewFieldsV1(fields)
 }
 
 // awaitCondition is like WaitForConditionOf for the Ready condition, but waits for minutes.

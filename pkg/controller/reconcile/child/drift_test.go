@@ -65,12 +65,18 @@ func (f *driftFixture) apply(manifest string, calls ...call) error {
 // revertUntilContested expects exactly n reverts, after which there is a pause. It returns the error's message.
 func (f *driftFixture) revertUntilContested(n int) string {
 	f.t.Helper()
+	return f.revertManifestUntilContested(settings, n)
+}
+
+// revertManifestUntilContested is like revertUntilContested for a child of the given manifest.
+func (f *driftFixture) revertManifestUntilContested(manifest string, n int) string {
+	f.t.Helper()
 	for i := 1; i <= n; i++ {
-		if err := f.apply(settings, call{request: applyVersion7}); (err != nil) != (i == n) {
+		if err := f.apply(manifest, call{request: applyVersion7}); (err != nil) != (i == n) {
 			f.t.Fatalf("revert %d of %d: got error %v, want one only for the last", i, n, err)
 		}
 	}
-	err := f.apply(settings)
+	err := f.apply(manifest)
 	if !apierrors.IsInvalid(err) || !child.IsContested(err) || apierrors.ReasonForError(err) != "FieldManagerConflict" {
 		f.t.Fatalf("got error %v, want Invalid with the reason FieldManagerConflict", err)
 	}

@@ -16,12 +16,20 @@ import (
 // sends a strategic merge patch with the same effect.
 func (s *Set[T]) dryRun(ctx context.Context, patch *unstructured.Unstructured, live T) error {
 	theirEntries := slices.DeleteFunc(slices.Clone(live.GetManagedFields()), s.isOurs)
-	owned := ownership{ours: s.ourFields(live), theirs: s.allFields(theirEntries)}
+	theirs, err := s.allFields(patch, theirEntries)
+	if err != nil {
+		return err
+	}
+	ours, err := s.ourFields(patch, live)
+	if err != nil {
+		return err
+	}
+	owned := ownership{ours: ours, theirs: theirs}
 	patch = patch.DeepCopy()
 	structPair{configured: patch.Object, live: contentOf(live)}.walk(owned.addRemovals)
 	data, _ := json.Marshal(patch.Object) // cannot fail: it was decoded from JSON
 	options := metav1.PatchOptions{FieldManager: s.owner.fieldManager, DryRun: []string{metav1.DryRunAll}}
-	_, err := s.client(patch.GetNamespace()).Patch(ctx, patch.GetName(), types.StrategicMergePatchType, data, options)
+	_, err = s.client(patch.GetNamespace()).Patch(ctx, patch.GetName(), types.StrategicMergePatchType, data, options)
 	return err
 }
 

@@ -65,6 +65,9 @@ func TestIdleApplyIsLinearInTheLengthOfAList(t *testing.T) {
 func BenchmarkIdleApply(b *testing.B) {
 	for name := range longLists {
 		for _, length := range []int{1000, 10_000} {
+			if name == "omitted key" {
+				length = min(length, 7500) // Apply refuses the managedFields of 10,000 such items
+			}
 			b.Run(fmt.Sprint(name, "/", length), func(b *testing.B) {
 				apply := idleApply(b, name, length)
 				for b.Loop() {

@@ -37,22 +37,15 @@ func TestManagedFieldsTakeAtMostFiveTimesTheirStoredSize(t *testing.T) {
 	}
 	stored, err := service.Marshal()
 	mustSucceed(t, err)
-	liveBytes := func() int {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.GC() // empties the sync.Pools
-		runtime.ReadMemStats(&stats)
-		return int(stats.HeapAlloc)
-	}
 
 	// With several copies, the allocations of other goroutines do not matter.
-	cached, before := make([]corev1.Service, 10), liveBytes()
+	cached, before := make([]corev1.Service, 10), heapBytes()
 	for n := range cached {
 		mustSucceed(t, cached[n].Unmarshal(stored))
 		child.NewTrimmer()(&cached[n])
 	}
 
-	each := (liveBytes() - before) / len(cached)
+	each := (heapBytes() - before) / len(cached)
 	if t.Logf("%d bytes in memory for %d stored bytes", each, len(stored)); each > 5*len(stored) {
 		t.Error("want at most five times as many")
 	}
