@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -95,6 +96,51 @@ func TestKubectl(t *testing.T) {
 	f.Must(open.Wait())
 	poll.Eventually(t, "all port forwarding to end", func() error { return e2e.Equal(connections.Load(), 0) })
 }
+
+// The tenant labels a WebApp for an invented shard, and runs a pod that holds the Lease of that shard.
+func TestTenantCannotPoseAsTheLeaderBesideTheRealOne(t *testing.T) {
+	t.Parallel()
+	controlplane.Binary(t, "kubectl") // skips the test early if that is missing
+	system := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{CRDs: []string{"../../../manifests/crd"}}))
+	system.RunBinary(system.ControlPlane.KubeconfigFile(), "--namespaces=", e2e.LongLeaseFlag)
+	pod, _, _ := strings.Cut(system.WaitForNewLeader(""), "_")
+	startKubelet(system, pod)
+
+	tenant := e2e.NewFixture(t, system.ControlPlane)
+	impostor := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("got a request at the tenant's pod, want none")
+	}))
+	defer impostor.Close()
+	startKubelet(tenant, "impostor")
+	tenant.ApplyWebApp("web", "steadwatch.tejo.dev/shard: invented", "")
+	port := impostor.Listener.Addr().(*net.TCPAddr).Port
+	tenant.Must(tenant.ControlPlane.Apply(t.Context(), fmt.Appendf(nil, forgedLease, tenant.Namespace, port)))
+
+	plugin := e2e.PluginBinary(t)
+	explain := func(leaseNamespace string) string {
+		command := system.AsAdmin(plugin, "explain", "webapp/web", "-n", tenant.Namespace)
+		command.Env = append(command.Env, "STEADWATCH_NAMESPACE="+leaseNamespace)
+		out, _ := command.CombinedOutput() // the exit code is never 0 here
+		return string(out)
+	}
+	poll.Eventually(t, "the answer of the real leader", func() error {
+		return e2e.Contains(explain(system.Namespace), `shard "invented", which is not running`)
+	})
+	system.Check("the output without a namespace", e2e.Contains(explain(""), "--lease NAMESPACE", system.Namespace+"/steadwatch"))
+}
+
+const forgedLease = `
+apiVersion: coordination.k8s.io/v1
+kind: Lease
+metadata:
+  name: steadwatch-shard-invented
+  namespace: %s
+  labels:
+    steadwatch.tejo.dev/manager: steadwatch
+    steadwatch.tejo.dev/shard: invented
+    steadwatch.tejo.dev/debug-port: "%d"
+    platform.tejo.dev/webapps: reconciled
+spec: {holderIdentity: impostor_1}`
 
 const abandonedLease = `
 apiVersion: coordination.k8s.io/v1
