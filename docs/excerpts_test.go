@@ -103,13 +103,20 @@ func read(t *testing.T, pattern string) (text string) {
 
 // A guarantee counts only if a test asserts it.
 func TestEachGuaranteeNamesAnExistingTest(t *testing.T) {
-	tests := read(t, "../pkg/*/*_test.go") + read(t, "../pkg/process/*/*_test.go") + read(t, "../test/e2e/*/*_test.go")
-	for _, page := range []string{"informer.md", "queue.md", "canary.md", "controller.md"} {
-		_, section, _ := strings.Cut(read(t, "reference/"+page), "\n## Guarantees\n")
+	tests := read(t, "../pkg/*/*_test.go") + read(t, "../pkg/process/*/*_test.go") + read(t, "../test/e2e/*/*_test.go") +
+		read(t, "../pkg/controller/reconcile/*/*_test.go") + read(t, "../cmd/*/*_test.go")
+	for page, heading := range map[string]string{
+		"reference/informer.md":   "Guarantees",
+		"reference/queue.md":      "Guarantees",
+		"reference/canary.md":     "Guarantees",
+		"reference/controller.md": "Guarantees",
+		"../SECURITY.md":          "What a tenant cannot do",
+	} {
+		_, section, _ := strings.Cut(read(t, page), "\n## "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		rows := regexp.MustCompile(`(?m)^\| .*`).FindAllString(section, -1)
 		if len(rows) < 2 {
-			t.Fatalf("%s: got no table under the heading Guarantees, want one", page)
+			t.Fatalf("%s: got no table under the heading %q, want one", page, heading)
 		}
 		for _, row := range rows[1:] {
 			names := regexp.MustCompile(`\bTest[A-Z]\w+`).FindAllString(row, -1)

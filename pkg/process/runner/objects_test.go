@@ -117,6 +117,20 @@ func TestObjectsAreCountedByShard(t *testing.T) {
 	}
 }
 
+func TestShardSeriesAreBounded(t *testing.T) {
+	var pods []any
+	for n := range 1000 {
+		metadata := metav1.ObjectMeta{Namespace: "shop", Name: fmt.Sprint(n), Labels: map[string]string{apis.ShardLabel: fmt.Sprint(n)}}
+		pods = append(pods, &metav1.PartialObjectMetadata{ObjectMeta: metadata})
+	}
+
+	series := collect(t, collectShardObjects, podInformers[*metav1.PartialObjectMetadata](t, pods))
+
+	if len(series) != 101 || series["_other"] != 900 {
+		t.Errorf("got %d series and %v objects in _other, want 101 and 900", len(series), series["_other"])
+	}
+}
+
 func collectNotReadyOrPaused(samples chan<- prometheus.Metric, controller string, primary []*informer.Informer) {
 	collectNotReady(samples, controller, (&Runner{primary: primary}).unpausedObjects)
 }

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
@@ -46,4 +48,26 @@ func TestUntrustedText(t *testing.T) {
 	for _, e := range events.Items {
 		check("an Event", e.Message, 1024)
 	}
+}
+
+func TestPageShowsMarkupAsText(t *testing.T) {
+	t.Parallel()
+	const markup = "<img id=injected src=x onerror=window.hasRun=true>"
+	b := newBrowser(t)
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	p := f.RunBinary(f.ControlPlane.KubeconfigFile(), e2e.LongLeaseFlag)
+	f.CreateApp()
+	f.WaitForCondition("Ready", "False RollingOut")
+	pause := []byte(`{"metadata": {"annotations": {"steadwatch.tejo.dev/paused": "` + markup + `"}}}`)
+	_, err := f.WebApps.Patch(t.Context(), "web", types.MergePatchType, pause, metav1.PatchOptions{})
+	f.Must(err)
+	f.WaitForResponse("http://"+p.DebugAddress+"/debug/explain?kind=webapp&key="+f.Namespace+"/web", markup)
+
+	perform(b, chromedp.Navigate("http://"+p.DebugAddress+"/?kind=webapp#"+f.Namespace+"/web"))
+
+	for _, part := range []string{"aside", "#found"} {
+		b.until("the markup as text in "+part, "document.querySelector('"+part+"')?.textContent.includes('"+markup+"')")
+	}
+	f.Check("whether the markup has become an element",
+		e2e.Equal(b.eval("document.querySelector('#injected') != null || window.hasRun == true"), "false"))
 }
