@@ -10,6 +10,12 @@ import (
 )
 
 func TestRetainedPathMustExistInTheGoType(t *testing.T) {
+	type customSpec struct {
+		Spec struct {
+			Size int `json:"size"`
+		} `json:"spec"`
+	}
+	type wrapper struct{ appsv1.Deployment }
 	for _, test := range []struct {
 		child          any
 		valid, invalid []string
@@ -33,6 +39,22 @@ func TestRetainedPathMustExistInTheGoType(t *testing.T) {
 			child:   &corev1.PersistentVolume{},
 			valid:   []string{"spec.csi.driver", "spec.claimRef"},
 			invalid: []string{"spec.csi.a"},
+		},
+		{
+			child: &struct { // a direct field shadows an inlined field
+				appsv1.Deployment `json:",inline"`
+				Spec              corev1.ServiceSpec `json:"spec"`
+			}{},
+			valid:   []string{"spec.clusterIP", "status.replicas", "metadata.labels.a"},
+			invalid: []string{"spec.replicas"},
+		},
+		{
+			child: &struct { // of two inlined fields, the less deeply inlined field wins
+				wrapper
+				*customSpec
+			}{},
+			valid:   []string{"spec.size", "status.replicas"},
+			invalid: []string{"spec.replicas"},
 		},
 		{child: &appsv1.ControllerRevision{}, valid: []string{"data.any.field"}},
 		{child: &unstructured.Unstructured{}, valid: []string{"data.tls.key"}},
