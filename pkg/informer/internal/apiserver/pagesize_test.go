@@ -135,6 +135,37 @@ func TestListEndsOnRandomServers(t *testing.T) {
 	}
 }
 
+// Each list ends if client-go's list ends within 10 minutes. It can take much longer than a single request.
+func TestListEndsOnRandomServersWithSlowEtcd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates 300 servers")
+	}
+	compared := 0
+	for s := *seed; compared < 300; s++ {
+		m := randomServerWithSlowEtcd(s)
+		peer := m.runPeer(t)
+		if peer > 10*time.Minute {
+			continue
+		}
+		compared++
+		if ours, _ := m.runOurs(t); ours >= never {
+			t.Errorf("seed %d: the list has not ended after %v, and client-go's takes %v: %+v", s, never, peer, m)
+		}
+	}
+}
+
+func TestListEndsAlthoughItsLaterPagesOutlastTheToken(t *testing.T) {
+	m := healthyServer("pods", 150_000)
+	m.etcdPerObject = time.Second / 220
+	m.tokenLifetime = 10 * time.Minute
+
+	took, limits := m.runOurs(t)
+
+	if t.Logf("the list took %v with the limits %v", took, slices.Compact(limits)); took > 15*time.Minute {
+		t.Error("want at most 15 minutes")
+	}
+}
+
 func healthyServer(resource string, objects int) serverModel {
 	return serverModel{
 		resource: resource, objects: objects,

@@ -43,6 +43,9 @@ type serverModel struct {
 	objects   int
 	latency   time.Duration // until a response begins
 	perObject time.Duration // the transfer of one object
+	// etcdPerObject is the time that etcd needs for each object of a later page, before the response begins.
+	// Events have no watch cache, so their first page needs that time too.
+	etcdPerObject time.Duration
 	// tokenLifetime is the time from the first page until a compaction makes the continue token expire.
 	tokenLifetime time.Duration
 
@@ -94,6 +97,14 @@ func randomServer(seed uint64) serverModel {
 	return m
 }
 
+// randomServerWithSlowEtcd is like randomServer, but later pages come from an etcd that reads 100 to 10,000 objects a second.
+func randomServerWithSlowEtcd(seed uint64) serverModel {
+	m := randomServer(seed)
+	objectsPerSecond := 100 * math.Pow(100, rand.New(rand.NewPCG(seed, math.MaxUint64)).Float64())
+	m.etcdPerObject = time.Second / time.Duration(objectsPerSecond)
+	return m
+}
+
 func pick[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
 
 // pagingServer serves the list of a serverModel to one client, on a fake clock.
@@ -135,7 +146,14 @@ func (s *pagingServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if limit > 0 && p.objects > limit {
 		p = page{objects: limit, token: strconv.Itoa(first + limit)}
 	}
-	p.delivered = min(p.objects, int((serverTimeout-s.latency)/s.perObject))
+	p.latency = s.latency
+	if first > 0 || s.resource == "events" {
+		p.latency += time.Duration(p.objects) * s.etcdPerObject
+	}
+	if p.latency >= serverTimeout {
+		return failAfter(r, serverTimeout, http.StatusGatewayTimeout)
+	}
+	p.delivered = min(p.objects, int((serverTimeout-p.latency)/s.perObject))
 	if s.proxyLimit > 0 && p.objects > s.proxyLimit {
 		if s.proxyCode != http.StatusOK {
 			return failAfter(r, s.proxyDelay, s.proxyCode)
@@ -178,6 +196,7 @@ func failAfter(r *http.Request, delay time.Duration, code int) (*http.Response, 
 type page struct {
 	objects   int
 	token     string
+	latency   time.Duration
 	delivered int  // if this is less than objects, the response is cut
 	stalls    bool // the cut comes only at the server's timeout
 }
@@ -185,7 +204,7 @@ type page struct {
 // send writes a page at the speed of the link. It returns the error with which the response ends.
 func (s *pagingServer) send(ctx context.Context, w io.Writer, p page) error {
 	deadline := time.Now().Add(serverTimeout)
-	await.Delay(ctx, s.latency)
+	await.Delay(ctx, p.latency)
 	fmt.Fprintf(w, `{"metadata":{"resourceVersion":"1","continue":%q},"items":[`, p.token)
 	perSecond := int(time.Second/s.perObject) + 1
 	for sent := 0; sent < p.delivered; {
