@@ -20,8 +20,11 @@ import (
 
 const (
 	downloadAttempts = 3
-	// idleTimeout ends a request that receives nothing. One lost DNS packet costs five seconds.
-	idleTimeout = 15 * time.Second
+	// checksumIdleTimeout ends the first request of an attempt if the site does not answer. One
+	// lost DNS packet costs five seconds.
+	checksumIdleTimeout = 15 * time.Second
+	// binaryIdleTimeout is longer, because a proxy can hold back a binary while it scans it.
+	binaryIdleTimeout = 2 * time.Minute
 )
 
 // errRefused indicates a response that a retry would not change, such as 403 or 404.
@@ -56,13 +59,13 @@ func (r release) downloadWithRetries(ctx context.Context, name string, out *log.
 func (r release) downloadOnce(ctx context.Context, name string) error {
 	url := fmt.Sprintf("%s/%s/bin/%s/%s/%s", r.server, r.version, runtime.GOOS, runtime.GOARCH, name)
 	var checksum strings.Builder
-	if err := r.fetch(ctx, url+".sha256", &checksum); err != nil {
+	if err := r.fetch(ctx, url+".sha256", &checksum, checksumIdleTimeout); err != nil {
 		return err
 	}
 	want := strings.TrimSpace(checksum.String())
 	return r.install(name, func(file *os.File) error {
 		hash := sha256.New()
-		if err := r.fetch(ctx, url, io.MultiWriter(file, hash)); err != nil {
+		if err := r.fetch(ctx, url, io.MultiWriter(file, hash), binaryIdleTimeout); err != nil {
 			return err
 		}
 		if got := hex.EncodeToString(hash.Sum(nil)); got != want {
@@ -73,7 +76,7 @@ func (r release) downloadOnce(ctx context.Context, name string) error {
 }
 
 // fetch copies the response from url to a writer. It fails if nothing arrives for idleTimeout.
-func (r release) fetch(ctx context.Context, url string, to io.Writer) error {
+func (r release) fetch(ctx context.Context, url string, to io.Writer, idleTimeout time.Duration) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	idle := time.AfterFunc(idleTimeout, func() {
@@ -97,16 +100,19 @@ func (r release) fetch(ctx context.Context, url string, to io.Writer) error {
 	case code != http.StatusOK:
 		return fmt.Errorf("get %s: %w: %s", url, errRefused, response.Status)
 	}
-	if _, err := io.Copy(io.MultiWriter(to, timerResetter{idle}), response.Body); err != nil {
+	if _, err := io.Copy(io.MultiWriter(to, timerResetter{idle, idleTimeout}), response.Body); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	return nil
 }
 
 // timerResetter is an io.Writer that restarts an idle timer whenever data arrives.
-type timerResetter struct{ idle *time.Timer }
+type timerResetter struct {
+	idle    *time.Timer
+	timeout time.Duration
+}
 
 func (r timerResetter) Write(data []byte) (int, error) {
-	r.idle.Reset(idleTimeout)
+	r.idle.Reset(r.timeout)
 	return len(data), nil
 }

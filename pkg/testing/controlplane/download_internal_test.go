@@ -38,7 +38,8 @@ func (a attempt) respond(ctx context.Context) *http.Response {
 func TestDownloadOverABadNetwork(t *testing.T) {
 	var (
 		good    = attempt{code: 200, bytes: 4, interval: time.Millisecond}
-		slow    = attempt{code: 200, bytes: 4, interval: 10 * time.Second}
+		slow    = attempt{code: 200, bytes: 4, interval: time.Minute}
+		scanned = attempt{code: 200, bytes: 4, interval: 20 * time.Second}
 		stalled = attempt{code: 200, bytes: 4, interval: time.Hour}
 		cut     = attempt{code: 200, bytes: 2, interval: time.Millisecond}
 	)
@@ -48,10 +49,11 @@ func TestDownloadOverABadNetwork(t *testing.T) {
 		wantError   string
 	}{
 		"slow":             {attempts: []attempt{slow}},
+		"a scanning proxy": {attempts: []attempt{scanned}},
 		"cut once":         {attempts: []attempt{cut, good}},
 		"stalled once":     {attempts: []attempt{stalled, good}},
 		"unavailable once": {attempts: []attempt{{code: 503}, good}},
-		"always stalled":   {attempts: []attempt{stalled, stalled, stalled}, wantError: "no data for 15s"},
+		"always stalled":   {attempts: []attempt{stalled, stalled, stalled}, wantError: "no data for 2m0s"},
 		"not found":        {attempts: []attempt{{code: 404}}, wantError: "refuses"},
 		"Ctrl-C":           {attempts: []attempt{stalled}, cancelAfter: 7 * time.Second, wantError: "canceled"},
 	} {
@@ -83,4 +85,22 @@ func TestDownloadOverABadNetwork(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDownloadGivesUpSoonIfTheSiteNeverAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := roundtrip.Func(func(r *http.Request) (*http.Response, error) {
+			<-r.Context().Done()
+			return nil, r.Context().Err()
+		})
+		r := release{server: "https://example.com", client: &http.Client{Transport: server}, cache: t.TempDir()}
+		start := time.Now()
+
+		err := r.download(t.Context(), []string{"kubectl"}, log.New(t.Output(), "", 0))
+
+		testapi.CheckError(t, "the download", err, "no data for 15s")
+		if took := time.Since(start); took > 47*time.Second {
+			t.Errorf("the download failed after %v, want at most 47s", took)
+		}
+	})
 }
