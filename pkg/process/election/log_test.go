@@ -68,3 +68,24 @@ func TestLogOfAStandbyThatCannotWrite(t *testing.T) {
 		})
 	}
 }
+
+// unrenewableLock is a Lease that can be created, and whose updates all get a Conflict.
+type unrenewableLock struct{ resourcelock.Interface }
+
+func (unrenewableLock) Update(context.Context, resourcelock.LeaderElectionRecord) error {
+	return apierrors.NewConflict(coordinationv1.Resource("leases"), "test", errors.New("modified"))
+}
+
+func TestLeaderLogsTheConflictThatCostsItTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, testapi.NewServer(), Options{LeaseDuration: shortLease})
+		r.fence.Interface = unrenewableLock{r.fence.Interface}
+		r.start()
+
+		<-r.Done
+
+		if got := r.logged(); !r.hasLed.Load() || strings.Count(got, "modified") != 1 {
+			t.Errorf("got the log %q, want a leader that logs the conflict once", got)
+		}
+	})
+}
