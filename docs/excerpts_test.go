@@ -51,15 +51,17 @@ func TestDiffsMatchTheMigratedOperators(t *testing.T) {
 
 func TestSectionsOfGuidesQuoteTheirTests(t *testing.T) {
 	const migrate = "../test/e2e/migrate/"
+	pages := read(t, "guides/migrate*.md") + read(t, "guides/tune-the-queue.md") + read(t, "reference/controller.md")
 	for heading, file := range map[string]string{
 		"The fair queue under controller-runtime": migrate + "queue_test.go",
 		"When one result comes from a whole list": migrate + "inuse_test.go",
 		"Read your own writes":                    migrate + "writes_test.go",
 		"Keep client-go's informer for one kind":  migrate + "exception_test.go",
+		"Enqueue many keys for one event":         "../test/e2e/controller/handlers_test.go",
 		"Replace the order":                       "../pkg/controller/example_test.go",
 	} {
 		source := read(t, file)
-		_, section, _ := strings.Cut(read(t, "guides/migrate*.md")+read(t, "guides/tune-the-queue.md"), "## "+heading+"\n")
+		_, section, _ := strings.Cut(pages, "## "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n#")
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(section, -1)
 		if len(blocks) == 0 {

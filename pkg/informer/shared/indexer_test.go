@@ -96,3 +96,22 @@ func TestListErrorCanBeUnitTested(t *testing.T) {
 		t.Errorf("got the error %v for all namespaces, want an UndecodableError", err)
 	}
 }
+
+func TestListReturnsTheHealthyObjectsWithItsError(t *testing.T) {
+	configMaps := unstartedConfigMaps(t)
+	good := configMap("b", "good", "1")
+	bad := &informer.UndecodableError{}
+	bad.Namespace = "b"
+	bad.Name = "bad"
+	for _, o := range []any{good, bad} {
+		if err := configMaps.GetIndexer().Add(o); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for _, namespace := range []string{"b", metav1.NamespaceAll} {
+		if got, err := configMaps.List(namespace, nil); len(got) != 1 || got[0] != good || !informer.IsUndecodable(err) {
+			t.Errorf("namespace %q: got %v and the error %v, want the healthy object and an UndecodableError", namespace, got, err)
+		}
+	}
+}

@@ -7,12 +7,16 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
 	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/informer/shared"
 	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
@@ -34,6 +38,38 @@ func TestEditOfAConfigMapWithAGenerationIsEnqueued(t *testing.T) {
 	queue.EnqueueSelf().IgnoreStatusUpdates().OnUpdate(before, after)
 
 	f.Check("queued keys", e2e.Equal(queue.Len(), 1))
+}
+
+// docs/reference/controller.md quotes the handler.
+func TestMappingEnqueuesTheHealthyObjectsBesideAnUndecodableOne(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	f.CreateApp()
+	f.CorruptApp("1")
+	f.ApplyWebApp("first", "", "")
+	f.ApplyWebApp("second", "", "")
+	queue := controller.NewQueue(f.Namespace, controller.Options{})
+	defer queue.ShutDown()
+	factory := shared.NewFactory(f.ControlPlane.Config(), shared.FactoryOptions{Namespaces: []string{f.Namespace}})
+	scope := factory.NewScope(t.Context())
+	webApps := shared.Namespaced[*v1alpha1.WebApp](scope, webapp.Resource, shared.Options{})
+	configMaps := shared.Namespaced[*corev1.ConfigMap](scope, e2e.ConfigMapResource, shared.Options{})
+	configMaps.AddEventHandler(queue.EnqueueMapped(func(changed metav1.Object) (keys []cache.ObjectName) {
+		apps, _ := webApps.List(changed.GetNamespace(), labels.Everything())
+		for _, app := range apps {
+			keys = append(keys, cache.MetaObjectToName(app))
+		}
+		return keys
+	}))
+	factory.Start(t.Context())
+	f.Must(scope.WaitForCacheSync(t.Context()))
+
+	f.CreateConfigMaps(1, "changed")
+
+	poll.Eventually(t, "both healthy WebApps to be enqueued", func() error { return e2e.Equal(queue.Len(), 2) })
+	if _, err := webApps.List(f.Namespace, nil); !informer.IsUndecodable(err) {
+		t.Errorf("List: got the error %v, want an UndecodableError", err)
+	}
 }
 
 // The controller reacts to a failed Pod by writing a timestamp into its status, and has forgotten IgnoreStatusUpdates.
