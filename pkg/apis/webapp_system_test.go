@@ -17,6 +17,9 @@ func TestWebAppTemplateSchema(t *testing.T) {
 	}
 	podLabels := func(labels string) string { return `template: {metadata: {labels: {` + labels + `}}}` }
 	cpu := func(value string) string { return container(`resources: {limits: {cpu: ` + value + `}}`) }
+	created := func(value string) string {
+		return `image: a, template: {metadata: {creationTimestamp: "` + value + `"}}`
+	}
 	tolerations := func(n int) string {
 		return `image: a, template: {spec: {containers: [], tolerations: [` + strings.Repeat("{},", n) + `]}}`
 	}
@@ -51,6 +54,12 @@ func TestWebAppTemplateSchema(t *testing.T) {
 		"quantity as a map":             {cpu(`{a: b}`), "limits.cpu"},
 		"quantity as an empty list":     {cpu(`[]`), "limits.cpu"},
 		"quantity as a list":            {cpu(`[1]`), "limits.cpu"},
+
+		"timestamp":               {created("2026-01-31T10:00:00.5+01:00"), admitted},
+		"timestamp in lowercase":  {created("2026-01-31t10:00:00z"), "creationTimestamp"},
+		"timestamp, no such day":  {created("2026-02-30T10:00:00Z"), "creationTimestamp"},
+		"timestamp, leap second":  {created("2026-01-31T23:59:60Z"), "creationTimestamp"},
+		"timestamp, no such zone": {created("2026-01-31T10:00:00+25:00"), "creationTimestamp"},
 
 		"many tolerations":             {tolerations(256), admitted},
 		"too many tolerations":         {tolerations(257), "spec.template.spec.tolerations: Too many"},

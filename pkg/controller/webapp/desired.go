@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	appsv1ac "k8s.io/client-go/applyconfigurations/apps/v1"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
@@ -75,7 +76,7 @@ func desiredDeployment(app *v1alpha1.WebApp, configHash string) (*appsv1ac.Deplo
 func desiredPod(spec v1alpha1.WebAppSpec) (*corev1ac.PodSpecApplyConfiguration, error) {
 	pod := corev1ac.PodSpec()
 	if spec.Template != nil {
-		if err := convert(spec.Template.Spec, pod); err != nil {
+		if err := convert(withoutClaimTimestamps(spec.Template.Spec), pod); err != nil {
 			return nil, fmt.Errorf("convert spec.template: %w", err)
 		}
 	}
@@ -125,6 +126,19 @@ func setServerDefaults(pod *corev1ac.PodSpecApplyConfiguration) {
 			pod.Volumes[i].WithEmptyDir(corev1ac.EmptyDirVolumeSource())
 		}
 	}
+}
+
+// withoutClaimTimestamps returns a copy of pod in which no claim of an ephemeral volume has a
+// creationTimestamp. The CRD accepts that field for copied templates, but a Deployment rejects it.
+func withoutClaimTimestamps(pod corev1.PodSpec) corev1.PodSpec {
+	pod.Volumes = slices.Clone(pod.Volumes)
+	for i, volume := range pod.Volumes {
+		if ephemeral := volume.Ephemeral.DeepCopy(); ephemeral != nil && ephemeral.VolumeClaimTemplate != nil {
+			ephemeral.VolumeClaimTemplate.CreationTimestamp = metav1.Time{}
+			pod.Volumes[i].Ephemeral = ephemeral
+		}
+	}
+	return pod
 }
 
 // addShorthands sets the image, the port and the envFrom entry of container from spec.image,
