@@ -3,6 +3,7 @@ package metrics
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -66,6 +67,24 @@ func TestMetricsCountReconcilesAndFailingObjects(t *testing.T) {
 		if got := callbacks.Load(); got != 2 {
 			t.Errorf("the controller's own OnReconcile was called %d times, want 2", got)
 		}
+	})
+}
+
+func TestDurationBucketsReachTheDefaultTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		queue, r := runQueue(t, controller.Options{}, func(context.Context, cache.ObjectName) (controller.Result, error) {
+			time.Sleep(6 * time.Minute)
+			return controller.Result{}, nil
+		})
+
+		add(queue, "slow")
+		testapi.Advance(7 * time.Minute)
+
+		const bucket = `steadwatch_reconcile_duration_seconds_bucket{controller="webapp",result="success",le="%v"}`
+		r.CheckMetrics("after a reconcile of six minutes", map[string]string{
+			fmt.Sprintf(bucket, 300): "0",
+			fmt.Sprintf(bucket, controller.DefaultReconcileTimeout.Seconds()): "1",
+		})
 	})
 }
 

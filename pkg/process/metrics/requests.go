@@ -32,6 +32,8 @@ func NewRequestRecorder(cluster string) *RequestRecorder {
 		}, []string{"code", "method", "host"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "rest_client_request_duration_seconds", Help: "How long requests to the API server took.", ConstLabels: labels,
+			// The last bucket is the default timeout of a request.
+			Buckets: []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60},
 		}, []string{"verb", "host"}),
 	}
 }

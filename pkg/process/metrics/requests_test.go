@@ -20,6 +20,8 @@ func TestMetricsCountRequestsByStatusCode(t *testing.T) {
 			`rest_client_requests_total{code="200",host="apiserver",method="POST"}`:    "1",
 			`rest_client_requests_total{code="409",host="apiserver",method="POST"}`:    "1",
 			`rest_client_request_duration_seconds_count{host="apiserver",verb="POST"}`: "2",
+
+			`rest_client_request_duration_seconds_bucket{host="apiserver",verb="POST",le="60"}`: "2",
 		})
 	})
 }
