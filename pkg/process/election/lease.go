@@ -81,7 +81,7 @@ func (c *leaseClient) checkSelection(lease *coordinationv1.Lease) {
 	err := fmt.Errorf("the leader has %s, but this process has %s", selection, c.selection)
 	if c.selectionLog.Failure(err) {
 		c.logger.Error(err, "Sharing a Lease with a leader that selects other objects, so this process reconciles nothing",
-			"lease", klog.KObj(lease), "leader", leader,
+			"lease", klog.KObj(lease).String(), "leader", leader,
 			"fix", "Unless a rollout is in progress, give each installation its own namespace for the Lease.")
 	}
 }
