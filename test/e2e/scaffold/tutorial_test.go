@@ -100,6 +100,7 @@ func testRelocation(t *testing.T, dir string) {
 
 // testInstallation installs the overlay for one namespace. The cluster's pods are simulated, so the
 // test runs the program itself, with the Deployment's arguments and ServiceAccount.
+// The token is passed through the auth provider oidc, which the program must therefore include.
 // TestNewProjectDeploys covers the image.
 func testInstallation(t *testing.T, dir string) {
 	control := controlplane.ForTest(t, controlplane.Config{Full: true})
@@ -112,7 +113,8 @@ func testInstallation(t *testing.T, dir string) {
 		kubectl apply --server-side -k $OVERLAY
 		kubectl rollout status -n shop-system deployment/shop --timeout=3m
 		kubectl config view --flatten >bin/kubeconfig
-		kubectl config --kubeconfig=bin/kubeconfig set-credentials shop --token=$(kubectl create token -n shop-system shop)
+		kubectl config --kubeconfig=bin/kubeconfig set-credentials shop --auth-provider=oidc \
+			--auth-provider-arg=idp-issuer-url=https://issuer.invalid,client-id=shop,id-token=$(kubectl create token -n shop-system shop)
 		kubectl config --kubeconfig=bin/kubeconfig set-context --current --user=shop`)
 	wantFailure(t, dir, asAdmin+"kubectl --kubeconfig=bin/kubeconfig get deployments -n kube-system", "Forbidden")
 	commit := strings.TrimSpace(run("git rev-parse --short=12 HEAD"))
