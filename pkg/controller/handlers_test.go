@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,12 +17,13 @@ import (
 
 var ownerKind = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Foo"}
 
-// enqueued returns the keys in q with their priorities, such as "a/web High".
+// enqueued returns the sorted keys in q with their priorities, such as "a/web High".
 func enqueued(q *Queue) string {
 	var keys []string
 	for _, e := range q.Entries() {
 		keys = append(keys, e.Key.String()+" "+e.Priority.String())
 	}
+	slices.Sort(keys)
 	return strings.Join(keys, ", ")
 }
 
@@ -276,6 +278,19 @@ func TestEnqueueOwnerFollowsTheControllerReference(t *testing.T) {
 				t.Errorf("enqueued %q, want %q", got, test.want)
 			}
 		})
+	}
+}
+
+func TestUpdateEnqueuesTheKeysOfTheOldAndTheNewObject(t *testing.T) {
+	q := newQueue(t, Options{})
+	handler := q.EnqueueMapped(func(o metav1.Object) []cache.ObjectName {
+		return []cache.ObjectName{{Name: "version-" + o.GetResourceVersion()}}
+	})
+
+	sendUpdate(handler, func(*metav1.ObjectMeta) {})
+
+	if got, want := enqueued(q), "version-5 Normal, version-6 Normal"; got != want {
+		t.Errorf("enqueued %q, want %q", got, want)
 	}
 }
 
