@@ -19,10 +19,12 @@ type routineCause int
 const (
 	notRoutine routineCause = iota
 	// staleRead means that an object was changed or deleted after the reconcile had read it. That
-	// is logged as an error if it happens more than maxRoutineStaleReads times in a row.
+	// is logged as an error if it happens more than maxRoutineStaleReads times in a row, and at
+	// once if the error is wrapped in TerminalError or RetryAfter.
 	staleRead
 	// namespaceTerminating means that the reconcile tried to create an object in a namespace that
-	// is being deleted. That is never logged as an error.
+	// is being deleted. That is logged as an error only if the error is wrapped in TerminalError or
+	// RetryAfter.
 	namespaceTerminating
 )
 
