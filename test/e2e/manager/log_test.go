@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
 	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
@@ -16,12 +17,9 @@ import (
 func TestEachKeyOfTheJSONLogHasOneType(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
-	proxy := f.StartProxy(f.Intercepted(func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
-		if r.Method != http.MethodGet && strings.HasSuffix(r.URL.Path, "-canary") {
-			return nil, errors.New("the canary is down")
-		}
-		return next.RoundTrip(r)
-	}))
+	proxy := f.StartProxy(f.ControlPlane.Config())
+	// After a 5xx response, the canary would close the connection that the leader's other writes use.
+	proxy.Add(faultproxy.Rule{Method: http.MethodPut, URL: "-canary", Status: http.StatusForbidden})
 	flags := []string{"--logging-format=json", "-v=4", "--watch-canary-interval=1s", e2e.LongLeaseFlag}
 	leader := f.RunBinary(f.KubeconfigOf(proxy.Config()), flags...)
 	f.CreateApp()
