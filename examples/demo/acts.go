@@ -42,25 +42,31 @@ type demo struct {
 	kube    kubernetes.Interface
 	client  platform.PlatformV1alpha1Interface
 
+	healthzURL string // the controller's liveness probe
+
 	stock    cache.SharedInformer // client-go's, behind the same proxy as the controller
 	stockErr atomic.Value         // the latest error of stock, as a string
 }
 
-func newDemo(control *controlplane.ControlPlane, proxy *faultproxy.Proxy, out *narrator) *demo {
+func newDemo(control *controlplane.ControlPlane, proxy *faultproxy.Proxy, healthzURL string, out *narrator) *demo {
 	proxied := platform.NewForConfigOrDie(proxy.Config()).RESTClient()
 	listWatch := cache.NewListWatchFromClient(proxied, "webapps", metav1.NamespaceAll, fields.Everything())
 	return &demo{
-		narrator: out,
-		control:  control,
-		proxy:    proxy,
-		kube:     kubernetes.NewForConfigOrDie(control.Config()),
-		client:   platform.NewForConfigOrDie(control.Config()),
-		stock:    cache.NewSharedInformer(listWatch, &v1alpha1.WebApp{}, 0),
+		narrator:   out,
+		control:    control,
+		proxy:      proxy,
+		kube:       kubernetes.NewForConfigOrDie(control.Config()),
+		client:     platform.NewForConfigOrDie(control.Config()),
+		healthzURL: healthzURL,
+		stock:      cache.NewSharedInformer(listWatch, &v1alpha1.WebApp{}, 0),
 	}
 }
 
 func (d *demo) play(ctx context.Context) error {
-	for _, act := range []func(context.Context) error{d.rollOut, d.startStockInformer, d.storeUndecodable, d.applyFix, d.freezeWatches} {
+	acts := []func(context.Context) error{
+		d.rollOut, d.startStockInformer, d.storeUndecodable, d.applyFix, d.freezeWatches, d.freezeAllWatches,
+	}
+	for _, act := range acts {
 		if err := act(ctx); err != nil {
 			return err
 		}
