@@ -13,6 +13,9 @@
 // child that is written only once. Use [Set.Prune] to delete the children that are no longer
 // needed.
 //
+// If the owner's spec holds API types, such as variables or a pod template, [Convert] turns them
+// into apply configurations.
+//
 // For kinds that are known only at run time, pass [Dynamic] to NewSet and [Unstructured] to Apply.
 // See docs/guides/children.md for recipes, such as a Secret that is generated once.
 //

@@ -39,3 +39,20 @@ func Example() {
 	fmt.Println(applied.Name, "is controlled by", metav1.GetControllerOf(applied).Name)
 	// Output: db-address is controlled by db
 }
+
+func ExampleConvert() {
+	env := []corev1.EnvVar{{Name: "LOG_LEVEL", Value: "debug"}} // from the owner's spec
+
+	container := corev1ac.Container().WithName("main")
+	if err := child.Convert(env, &container.Env); err != nil {
+		log.Fatal(err)
+	}
+	container.WithEnv(corev1ac.EnvVar().WithName("PORT").WithValue("8080"))
+
+	for _, variable := range container.Env {
+		fmt.Println(*variable.Name, *variable.Value)
+	}
+	// Output:
+	// LOG_LEVEL debug
+	// PORT 8080
+}
