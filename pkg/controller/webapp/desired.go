@@ -2,9 +2,7 @@ package webapp
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"reflect"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 )
 
 const (
@@ -64,8 +63,8 @@ func desiredDeployment(app *v1alpha1.WebApp, configHash string) (*appsv1ac.Deplo
 	spec.Replicas = app.Spec.Replicas
 	spec.MinReadySeconds = app.Spec.MinReadySeconds
 	spec.ProgressDeadlineSeconds = app.Spec.ProgressDeadlineSeconds
-	if err := convert(app.Spec.Strategy, &spec.Strategy); err != nil {
-		return nil, fmt.Errorf("convert spec.strategy: %w", err)
+	if err := child.Convert(app.Spec.Strategy, &spec.Strategy); err != nil {
+		return nil, fmt.Errorf("spec.strategy: %w", err)
 	}
 	return appsv1ac.Deployment(app.Name, app.Namespace).WithLabels(childLabels(app)).WithSpec(spec), nil
 }
@@ -76,8 +75,8 @@ func desiredDeployment(app *v1alpha1.WebApp, configHash string) (*appsv1ac.Deplo
 func desiredPod(spec v1alpha1.WebAppSpec) (*corev1ac.PodSpecApplyConfiguration, error) {
 	pod := corev1ac.PodSpec()
 	if spec.Template != nil {
-		if err := convert(withoutClaimTimestamps(spec.Template.Spec), pod); err != nil {
-			return nil, fmt.Errorf("convert spec.template: %w", err)
+		if err := child.Convert(withoutClaimTimestamps(spec.Template.Spec), pod); err != nil {
+			return nil, fmt.Errorf("spec.template: %w", err)
 		}
 	}
 	setServerDefaults(pod)
@@ -193,8 +192,8 @@ func hasReadinessProbe(spec v1alpha1.WebAppSpec) bool {
 // desiredService returns the apply configuration for the Service of app.
 func desiredService(app *v1alpha1.WebApp) (*corev1ac.ServiceApplyConfiguration, error) {
 	spec := corev1ac.ServiceSpec().WithSelector(selector(app.Name))
-	if err := convert(servicePorts(app.Spec), &spec.Ports); err != nil {
-		return nil, fmt.Errorf("convert spec.ports: %w", err)
+	if err := child.Convert(servicePorts(app.Spec), &spec.Ports); err != nil {
+		return nil, fmt.Errorf("spec.ports: %w", err)
 	}
 	service := corev1ac.Service(app.Name, app.Namespace).WithLabels(childLabels(app)).WithSpec(spec)
 	if s := app.Spec.Service; s != nil {
@@ -204,17 +203,4 @@ func desiredService(app *v1alpha1.WebApp) (*corev1ac.ServiceApplyConfiguration, 
 		}
 	}
 	return service, nil
-}
-
-// convert copies a value of an API type into the corresponding apply configuration. It marshals and
-// unmarshals the value, because both types have the same JSON form.
-func convert(from, to any) error {
-	if reflect.ValueOf(from).IsZero() {
-		return nil
-	}
-	data, err := json.Marshal(from)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(data, to)
 }

@@ -154,7 +154,8 @@ func TestUpgrade(t *testing.T) {
 		return "{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, metadata: {name: " + name + "}, " + fields + "}"
 	}
 	apply := func(name, image string) sweep.Step {
-		spec := `spec: {image: "` + image + `", replicas: 1, configRef: web, template: {spec: {containers: [{name: a, args: [a]}]}}}`
+		spec := `spec: {image: "` + image + `", replicas: 1, configRef: web, template: {spec: {containers: [{name: a, args: [a]}]}},
+  strategy: {rollingUpdate: {maxSurge: 50%, maxUnavailable: 0}}, ports: [{name: a, port: 80, targetPort: 8080}, {name: b, port: 81}]}`
 		return sweep.Step{Apply: app(name, spec), Want: app(name, wantReady)}
 	}
 	before := sweepSteps{
