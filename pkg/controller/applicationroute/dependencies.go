@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
@@ -54,7 +55,7 @@ func (c *Controller) lookUpDependencies(route *v1alpha1.ApplicationRoute) depend
 		service, err := c.services.Get(cache.NewObjectName(route.Namespace, backend.Service))
 		if err != nil {
 			d.addFailedGet("Service", backend.Service, err)
-		} else if !service.hasPort(backend.Port) {
+		} else if !hasPort(service, backend.Port) {
 			d.addMissing("PortMissing", fmt.Sprintf("Service %q has no port %d", backend.Service, backend.Port))
 		}
 	}
@@ -78,6 +79,16 @@ func (c *Controller) lookUpDependencies(route *v1alpha1.ApplicationRoute) depend
 		d.addFailedGet("GatewayClass", className, err)
 	}
 	return d
+}
+
+// hasPort reports whether a route can send traffic to the given port of service.
+func hasPort(service *corev1.Service, port int32) bool {
+	// Accept any port for an ExternalName Service. Its ports are optional, and Kubernetes ignores
+	// them.
+	if service.Spec.Type == corev1.ServiceTypeExternalName {
+		return true
+	}
+	return slices.ContainsFunc(service.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == port })
 }
 
 // addFailedGet records the error from looking up an object in a cache. An object that does not

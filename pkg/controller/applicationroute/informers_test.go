@@ -44,7 +44,7 @@ func TestGatewayUpdateEnqueuesOnlyIfAConditionChanges(t *testing.T) {
 }
 
 func TestServiceWithManyPortsIsCachedSmall(t *testing.T) {
-	const ports, maxBytesPerPort = 50_000, 6
+	const ports, maxBytesPerPort = 50_000, 89 // 88 bytes, and the allocator rounds up
 	var spec corev1.ServiceSpec
 	for n := range int32(ports) {
 		spec.Ports = append(spec.Ports, corev1.ServicePort{Name: fmt.Sprint("port-", n), Port: n + 1})
@@ -55,8 +55,11 @@ func TestServiceWithManyPortsIsCachedSmall(t *testing.T) {
 	if got := cap(service.Spec.Ports) * int(unsafe.Sizeof(service.Spec.Ports[0])); got > ports*maxBytesPerPort {
 		t.Errorf("got %d bytes for the ports, want at most %d", got, ports*maxBytesPerPort)
 	}
+	if got, want := service.Spec.Ports[0], (corev1.ServicePort{Port: 1}); got != want {
+		t.Errorf("got the port %+v, want only its number", got)
+	}
 	for port, want := range map[int32]bool{1: true, ports: true, ports + 1: false} {
-		if got := service.hasPort(port); got != want {
+		if got := hasPort(service, port); got != want {
 			t.Errorf("port %d: got %t, want %t", port, got, want)
 		}
 	}

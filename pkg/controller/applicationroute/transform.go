@@ -1,6 +1,8 @@
 package applicationroute
 
 import (
+	"slices"
+
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -16,14 +18,19 @@ func trimMetadata(o informer.Object) {
 	*m = informer.Identity(m)
 }
 
-// trimMetadataAndSetKind returns an informer transform that calls trimMetadata and sets the
-// object's kind to the given core/v1 kind. When the queue reports which object triggered a
-// reconcile, it then shows "Service" rather than the Go type name "partialService".
-func trimMetadataAndSetKind(kind string) func(informer.Object) {
-	return func(o informer.Object) {
-		trimMetadata(o)
-		o.GetObjectKind().SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kind))
-	}
+// trimService calls trimMetadata, and drops the spare capacity that decoding leaves in the list of
+// ports. Every Service is cached, and a Service can have tens of thousands of ports.
+func trimService(o informer.Object) {
+	trimMetadata(o)
+	service := o.(*corev1.Service)
+	service.Spec.Ports = slices.Clone(service.Spec.Ports)
+}
+
+// trimSecret calls trimMetadata, and sets the object's kind. When the queue reports which object
+// triggered a reconcile, it then shows "Secret" rather than "PartialObjectMetadata".
+func trimSecret(o informer.Object) {
+	trimMetadata(o)
+	o.GetObjectKind().SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Secret"))
 }
 
 // childTrimmer provides the informer transform that drops unneeded fields from HTTPRoutes and
