@@ -66,7 +66,7 @@ func (f *podFixture) listPods(*http.Request) (*http.Response, error) {
 	if f.listErr != nil {
 		return nil, f.listErr
 	}
-	body, err := json.Marshal(corev1.PodList{Items: f.pods})
+	body, err := json.Marshal(corev1.PodList{TypeMeta: metav1.TypeMeta{Kind: "PodList"}, Items: f.pods})
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, err
 }
 

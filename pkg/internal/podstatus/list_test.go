@@ -2,20 +2,23 @@ package podstatus
 
 import (
 	"bytes"
-	"encoding/json"
 	"io"
 	"net/http"
 	"slices"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/client-go/rest"
 	restfake "k8s.io/client-go/rest/fake"
 )
 
 func encode(t *testing.T, pods ...corev1.Pod) *bytes.Reader {
 	t.Helper()
-	data, err := json.Marshal(corev1.PodList{Items: pods})
+	list := &corev1.PodList{TypeMeta: metav1.TypeMeta{Kind: "PodList"}, Items: pods}
+	data, err := runtime.Encode(protobuf.NewSerializer(nil, nil), list)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,8 +34,8 @@ func serve(body io.Reader) rest.Interface {
 }
 
 func TestLargeListIsReadOnlyUpToTheLimit(t *testing.T) {
-	const podBytes = 900_000
-	pod := corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Args: make([]string, podBytes/len(`"",`))}}}}
+	const podBytes, bytesPerArgument = 900_000, 2
+	pod := corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Args: make([]string, podBytes/bytesPerArgument)}}}}
 	body := encode(t, slices.Repeat([]corev1.Pod{pod}, 12)...)
 
 	problems, err := Problems(t.Context(), serve(body), "prod", "")
@@ -43,6 +46,16 @@ func TestLargeListIsReadOnlyUpToTheLimit(t *testing.T) {
 	}
 	if read := int(body.Size()) - body.Len(); read > maxListBytes {
 		t.Errorf("read %d bytes, want at most %d", read, maxListBytes)
+	}
+}
+
+func TestManySmallContainersAreDecodedOnlyUpToTheLimit(t *testing.T) {
+	pod := corev1.Pod{Spec: corev1.PodSpec{InitContainers: make([]corev1.Container, 500), Containers: make([]corev1.Container, 500)}}
+
+	pods, err := decodePods(encode(t, slices.Repeat([]corev1.Pod{pod}, 50)...))
+
+	if want := maxContainers / 1000; err != nil || len(pods) != want {
+		t.Errorf("got %d pods and the error %v, want %d", len(pods), err, want)
 	}
 }
 

@@ -12,7 +12,8 @@
 //   - The package reads only pods, not Events. Some causes appear only in Events, such as a volume
 //     that cannot be mounted or the output of a failed probe. In these cases, a Problem contains
 //     the state of the pod and a command that prints its Events.
-//   - Only the first 500 pods are examined, and only as many as fit into 8 MiB of JSON.
+//   - Only the first 500 pods are examined, and only as many as fit into 8 MiB of protobuf. No
+//     further pod is examined after 20,000 containers.
 //   - A fake clientset has no REST client. In a unit test, use k8s.io/client-go/rest/fake.
 //   - The Eviction API, which kubectl drain uses, deletes the pod. Such an eviction can no longer
 //     be reported after the pod terminates.

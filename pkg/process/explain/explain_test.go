@@ -23,7 +23,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
-func podList(pods ...corev1.Pod) *corev1.PodList { return &corev1.PodList{Items: pods} }
+func podList(pods ...corev1.Pod) *corev1.PodList {
+	return &corev1.PodList{TypeMeta: metav1.TypeMeta{Kind: "PodList"}, Items: pods}
+}
 
 func TestExplainAcceptsACacheThatOvertakesTheResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
