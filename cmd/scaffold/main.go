@@ -13,8 +13,10 @@ import (
 	"fmt"
 	"go/format"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/template"
 )
@@ -24,6 +26,10 @@ import (
 //
 //go:embed all:template
 var templates embed.FS
+
+// generatedManifests lists the manifests that the project's first "make test" writes. See
+// template/hack/generate.sh.tmpl.
+var generatedManifests = []string{"manifests/base/crds.yaml", "manifests/base/roles.yaml", "manifests/monitoring/alerts.yaml"}
 
 func main() {
 	var p project
@@ -35,7 +41,7 @@ func main() {
 	flag.BoolVar(&p.ClusterScoped, "cluster-scoped", false, "make the kind cluster-scoped instead of namespaced")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: scaffold -module MODULE -group GROUP -kind KIND [flags] DIRECTORY\n\n"+
-			"Creates an operator in a new or empty directory, and names the operator after the directory.")
+			"Creates an operator in a directory, and names the operator after the directory. It overwrites no file.")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
@@ -69,34 +75,60 @@ func create(p project, dir string) error {
 	if p.SteadwatchVersion, p.Replace, err = findSteadwatch(dir); err != nil {
 		return err
 	}
-	paths := strings.NewReplacer("template", "", ".tmpl", "", "GROUP", p.groupDirectory(), "VERSION", p.Version, "KIND", p.Singular())
-	return fs.WalkDir(templates, "template", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		content, err := render(name, p)
-		if err != nil {
-			return fmt.Errorf("render %s: %w", name, err)
-		}
-		if len(content) == 0 {
-			return nil
-		}
-		target := filepath.Join(dir, paths.Replace(name))
+	files, err := renderAll(p)
+	if err != nil {
+		return err
+	}
+	names := append(slices.Collect(maps.Keys(files)), generatedManifests...)
+	if conflicts := findConflicts(dir, names); len(conflicts) > 0 {
+		return fmt.Errorf("DIRECTORY: the project would overwrite %s in %s: move these files away, or choose another directory",
+			strings.Join(conflicts, ", "), dir)
+	}
+	for name, content := range files {
+		target := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 			return err
 		}
-		return os.WriteFile(target, content, 0o644)
-	})
+		if err := os.WriteFile(target, content, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findConflicts returns the sorted paths in dir that writing files would have to replace. These are
+// the paths of files that already exist, and the paths of their parents that are not directories.
+func findConflicts(dir string, files []string) []string {
+	exists := func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name)) // also finds a dangling symbolic link
+		return err == nil
+	}
+	isDirectory := func(name string) bool {
+		info, err := os.Stat(filepath.Join(dir, name))
+		return err == nil && info.IsDir()
+	}
+	conflicts := map[string]bool{}
+	for _, name := range files {
+		if exists(name) {
+			conflicts[name] = true
+		}
+		for parent := filepath.Dir(name); parent != "."; parent = filepath.Dir(parent) {
+			if exists(parent) && !isDirectory(parent) {
+				conflicts[parent] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(conflicts))
 }
 
 // resolveDirectory returns the absolute path of dir, without symbolic links. It
-// returns an error if the parent is missing, or if dir contains anything but a Git repository.
+// returns an error if the parent is missing, or if dir exists and is not a directory.
 func resolveDirectory(dir string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return "", err
 	}
-	entries, err := os.ReadDir(dir)
+	_, err = os.ReadDir(dir)
 	if os.IsNotExist(err) {
 		parent, err := filepath.EvalSymlinks(filepath.Dir(dir))
 		if err != nil {
@@ -106,12 +138,27 @@ func resolveDirectory(dir string) (string, error) {
 	} else if err != nil {
 		return "", err
 	}
-	for _, entry := range entries {
-		if entry.Name() != ".git" {
-			return "", fmt.Errorf("%s contains %s: choose a new or empty directory", dir, entry.Name())
-		}
-	}
 	return filepath.EvalSymlinks(dir)
+}
+
+// renderAll returns the content of each file of the project, by the file's path in the project.
+func renderAll(p project) (map[string][]byte, error) {
+	paths := strings.NewReplacer("template/", "", ".tmpl", "", "GROUP", p.groupDirectory(), "VERSION", p.Version, "KIND", p.Singular())
+	files := map[string][]byte{}
+	err := fs.WalkDir(templates, "template", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := render(name, p)
+		if err != nil {
+			return fmt.Errorf("render %s: %w", name, err)
+		}
+		if len(content) > 0 {
+			files[paths.Replace(name)] = content
+		}
+		return nil
+	})
+	return files, err
 }
 
 func render(name string, p project) ([]byte, error) {

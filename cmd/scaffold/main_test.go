@@ -3,6 +3,7 @@ package main
 // test/e2e/scaffold builds and tests the projects that this command creates.
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -40,13 +41,47 @@ func TestInvalidInputLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-func TestExistingDirectoryMustBeEmpty(t *testing.T) {
+func TestExistingProjectIsNotOverwritten(t *testing.T) {
 	dir := t.TempDir() + "/shop"
 	must(t, os.MkdirAll(dir+"/.git", 0o700))
 	must(t, create(shop, dir))
 	must(t, os.WriteFile(dir+"/Makefile", []byte("edited"), 0o600))
 	if err := create(shop, dir); err == nil || read(t, dir+"/Makefile") != "edited" {
 		t.Errorf("got error %v for an existing project, want an error and unchanged files", err)
+	}
+}
+
+func TestUnrelatedFilesAreKept(t *testing.T) {
+	dir := t.TempDir() + "/shop"
+	unrelated := []string{"LICENSE", ".idea/workspace.xml", ".github/workflows/lint.yaml"}
+	writeFiles(t, dir, unrelated...)
+
+	must(t, create(shop, dir))
+
+	read(t, dir+"/.github/workflows/ci.yaml")
+	for _, name := range unrelated {
+		if got := read(t, dir+"/"+name); got != name {
+			t.Errorf("got %q in %s, want it unchanged", got, name)
+		}
+	}
+}
+
+func TestAllConflictsAreNamedAndNothingIsWritten(t *testing.T) {
+	dir := t.TempDir() + "/shop"
+	// The project needs a directory at hack, and a file at go.mod. "make generate" writes the roles.
+	writeFiles(t, dir, "LICENSE", "README.md", "cmd/controller/main.go", "hack", "go.mod/file", "manifests/base/roles.yaml")
+	must(t, os.Symlink("missing", dir+"/Makefile"))
+	must(t, os.Symlink("missing", dir+"/pkg"))
+	before := listFiles(t, dir)
+
+	err := create(shop, dir)
+
+	const want = "overwrite Makefile, README.md, cmd/controller/main.go, go.mod, hack, manifests/base/roles.yaml, pkg in "
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got the error %v, want it to contain %q", err, want)
+	}
+	if after := listFiles(t, dir); !maps.Equal(after, before) {
+		t.Errorf("got the files and sizes %v, want %v", after, before)
 	}
 }
 
@@ -115,6 +150,27 @@ func TestTemplatePinsOurGenerators(t *testing.T) {
 			t.Errorf("got another version of %s in the template's Makefile, want %s", module, version)
 		}
 	}
+}
+
+// writeFiles creates files in dir, each of which contains its own name.
+func writeFiles(t *testing.T, dir string, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		must(t, os.MkdirAll(filepath.Dir(dir+"/"+name), 0o700))
+		must(t, os.WriteFile(dir+"/"+name, []byte(name), 0o600))
+	}
+}
+
+// listFiles returns the size of each file and directory below dir.
+func listFiles(t *testing.T, dir string) map[string]int64 {
+	t.Helper()
+	sizes := map[string]int64{}
+	must(t, filepath.Walk(dir, func(path string, info os.FileInfo, err error) error {
+		must(t, err)
+		sizes[path] = info.Size()
+		return nil
+	}))
+	return sizes
 }
 
 func read(t *testing.T, file string) string {
