@@ -63,11 +63,19 @@ func TestPageShowsMarkupAsText(t *testing.T) {
 	f.Must(err)
 	f.WaitForResponse("http://"+p.DebugAddress+"/debug/explain?kind=webapp&key="+f.Namespace+"/web", markup)
 
-	perform(b, chromedp.Navigate("http://"+p.DebugAddress+"/?kind=webapp#"+f.Namespace+"/web"))
-
-	for _, part := range []string{"aside", "#found"} {
-		b.until("the markup as text in "+part, "document.querySelector('"+part+"')?.textContent.includes('"+markup+"')")
+	expectMarkupAsText := func(kind string, parts ...string) {
+		perform(b, chromedp.Navigate("http://"+p.DebugAddress+"/?kind="+kind+"#"+f.Namespace+"/web"))
+		for _, part := range parts {
+			b.until("the markup as text in "+part, "document.querySelector('"+part+"')?.textContent.includes('"+markup+"')")
+		}
+		f.Check("whether the markup has become an element",
+			e2e.Equal(b.eval("document.querySelector('#injected') != null || window.hasRun == true"), "false"))
 	}
-	f.Check("whether the markup has become an element",
-		e2e.Equal(b.eval("document.querySelector('#injected') != null || window.hasRun == true"), "false"))
+
+	expectMarkupAsText("webapp", "aside", "#found")
+
+	// The advice for an undecodable object quotes the path of the field, which can contain a map key.
+	f.Must(f.ControlPlane.Apply(t.Context(), []byte(`{apiVersion: networking.tejo.dev/v1alpha1, kind: ApplicationRoute,
+  metadata: {name: web, namespace: `+f.Namespace+`}, spec: {commonLabels: {"`+markup+`": 1}}}`)))
+	expectMarkupAsText("applicationroute", "aside h3", "#do", "#found")
 }
