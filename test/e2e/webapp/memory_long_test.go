@@ -195,6 +195,35 @@ func TestForgedKeysFitTheMemoryLimit(t *testing.T) {
 	}
 }
 
+// Each finalizer of the volume counts as drift, and its path contains the forged key of the volume.
+func TestManyPathsBelowAForgedKeyFitTheMemoryLimit(t *testing.T) {
+	spec := `template: {spec: {containers: [{name: a}], volumes: [{name: v, ephemeral: {volumeClaimTemplate:
+  {spec: {}, metadata: {finalizers: [` + repeat(21_700, `""`) + `]}}}}]}}`
+	key := strconv.Quote(`k:{"name":"v","x":"` + strings.Repeat("x", 1000) + `"}`)
+	fields := `{"f:spec":{"f:template":{"f:spec":{"f:volumes":{` + key +
+		`:{".":{},"f:ephemeral":{"f:volumeClaimTemplate":{"f:metadata":{"f:finalizers":{"v:1":{}}}}}}}}}}}`
+	for count, limitMiB := range map[int]int{1: 200, 20: 512} {
+		t.Run(fmt.Sprint(count), func(t *testing.T) {
+			f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{CRDs: []string{"../../../manifests/crd"}}))
+			names := strings.Split(repeat(count, "web-#"), ",")
+			for _, name := range names {
+				f.ApplyWebApp(name, "", spec)
+				forgeDeployment(f, name, func(d *appsv1.Deployment) {
+					d.Labels = map[string]string{"platform.tejo.dev/webapp": name} // so that it is cached
+					forgeControllerEntry(d, fields)
+				})
+			}
+
+			checkPeakRSS(f, limitMiB, func(p *e2e.Process, _ string) {
+				for _, name := range names {
+					awaitCondition(f, name, "False ReconcileError") // the finalizers are duplicates
+					f.WaitForResponse("http://"+p.DebugAddress+"/debug/explain?kind=webapp&key="+f.Namespace+"/"+name, "failing for")
+				}
+			})
+		})
+	}
+}
+
 // volumesWithDifferentFields returns the 638 volumes that have up to five of ten sources, and a key
 // that names all ten sources.
 func volumesWithDifferentFields() (volumes, key string) {
