@@ -56,4 +56,5 @@ jobs:
       env:
         GH_TOKEN: ${{ github.token }}
         PRERELEASE: ${{ contains(github.ref_name, '-') }}
-      run: gh release create "$VERSION" --prerelease="$PRERELEASE" --verify-tag --notes "See CHANGELOG.md." "bin/$VERSION"/*
+        NOTES: See [CHANGELOG.md](${{ github.server_url }}/${{ github.repository }}/blob/${{ github.ref_name }}/CHANGELOG.md).
+      run: gh release create "$VERSION" --prerelease="$PRERELEASE" --verify-tag --notes "$NOTES" "bin/$VERSION"/*
