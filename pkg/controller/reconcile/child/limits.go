@@ -1,18 +1,11 @@
 package child
 
 import (
-	"errors"
-	"fmt"
-	"io"
-	"slices"
-	"strings"
-
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/validation/field"
-	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
-	"sigs.k8s.io/structured-merge-diff/v6/value"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child/internal/managedfields"
 )
 
 // A tenant can choose the desired object, and can forge the managedFields of the live object,
@@ -21,98 +14,65 @@ import (
 // bounded. TestCostOfApplyIsLinearForHostileInput asserts both rules for the memory.
 //
 // The limits in this file cover what an index cannot. A limit can cause an error or an additional
-// request, but it never changes the content of a write.
+// request, but it never changes the content of a write. This file lists every limit. The internal
+// packages define none, and receive theirs from NewSet.
 
 // These constants limit what Apply reads. Beyond them, Apply returns Invalid and writes nothing.
 const (
 	// maxManagedFieldsBytes limits the managedFields of a child, because parsing them takes many
-	// times their size in memory.
+	// times their size in memory. Ownership.CheckSize in package managedfields enforces it.
 	maxManagedFieldsBytes = 512 << 10
 
 	// maxKeyFields limits the number of fields in the key of a list item, and each of these fields
 	// must be a scalar. Every lookup of a path compares keys, which is very slow for other keys.
 	// The length of a scalar is not limited, because comparing even the longest takes microseconds.
+	// Parser.parse in package managedfields enforces it.
 	maxKeyFields = 16
+
+	// maxRepairedBytes limits the size, as protobuf, of a typed child in which Apply looks for
+	// excluded fields. That needs the child as maps, which can take a hundred times that size.
+	// Set.reapply enforces it.
+	maxRepairedBytes = 256 << 10
 )
 
-// These constants limit what a Set remembers. Beyond them, the Set parses an entry again, or
-// reverts a contested field without a backoff.
+// These constants limit what a Set remembers. Beyond them, the Set parses an entry again, reverts a
+// contested field without a backoff, or creates a child that the garbage collector deletes again.
 const (
 	// rememberedFieldSets and maxRememberedBytes limit the number and the size of the managedFields
 	// entries that stay parsed. Most children of a kind have the same entries, so a few are enough.
+	// Parser.parse in package managedfields enforces both.
 	rememberedFieldSets = 32
 	maxRememberedBytes  = 8 << 10
 
+	// sharedManagedFields limits the distinct managedFields that a trimmer keeps for sharing,
+	// because they outlive their children. trimmer.intern enforces it, and maxRememberedBytes too.
+	sharedManagedFields = 128
+
+	// rememberedOwners limits the owners for which a Set remembers the children that it created,
+	// because a Set is not told when an owner is deleted. The LRU cache in creations enforces it.
+	rememberedOwners = 1000
+
 	// maxHistoryBytes limits the revert histories of all children together. It is enough for 12,000
 	// children with one contested field each. A limit for each child would not be a bound, because
-	// a history outlives its child, and a tenant can keep deleting children.
+	// a history outlives its child, and a tenant can keep deleting children. store.set in package
+	// reverts enforces it.
 	maxHistoryBytes = 16 << 20
 
 	// maxPathBytes limits the text of a path in a revert history, because thousands of paths can
-	// share one long key. Events and conditions are truncated to the same length.
+	// share one long key. Events and conditions are truncated to the same length. The function
+	// abbreviate enforces it.
 	maxPathBytes = 1 << 10
 )
 
-// checkManagedFieldsSize returns Invalid if the managedFields of current are too large to parse.
-func checkManagedFieldsSize(desired *unstructured.Unstructured, current metav1.Object) error {
-	size := 0
-	for _, entry := range current.GetManagedFields() {
-		size += entry.Size()
-	}
-	if size <= maxManagedFieldsBytes {
-		return nil
-	}
-	return managedFieldsError(desired,
-		fmt.Sprintf("they have %d bytes, and the limit is %d: remove fields from the object", size, maxManagedFieldsBytes))
+var parserLimits = managedfields.Limits{
+	MaxBytes:       maxManagedFieldsBytes,
+	MaxKeyFields:   maxKeyFields,
+	CachedEntries:  rememberedFieldSets,
+	MaxCachedBytes: maxRememberedBytes,
 }
 
-// unsupportedKeyError returns Invalid for a child in which manager owns an unsupported list key.
-func unsupportedKeyError(desired *unstructured.Unstructured, manager string) error {
-	return managedFieldsError(desired, fmt.Sprintf(
-		"the entry of field manager %q has a list key that holds a map, a list or more than %d fields, which is not supported. "+
-			"Unless the schema defines such keys, find the index N of the entry with kubectl get --show-managed-fields -o yaml, "+
-			`and remove the entry with kubectl patch --type=json -p '[{"op":"remove","path":"/metadata/managedFields/N"}]'`,
-		manager, maxKeyFields))
-}
-
-// hasUnsupportedKey reports whether isUnsupportedKey is true for any path element in the JSON of a
-// managedFields entry. It does not parse the entry into a set, because that already compares keys.
-func hasUnsupportedKey(data []byte) bool {
-	decoder := newFieldsDecoder(data)
-	for {
-		token, err := decoder.ReadToken()
-		if err != nil {
-			return !errors.Is(err, io.EOF) // the remainder of malformed JSON could hold any key
-		}
-		if token.Kind() != '"' {
-			continue
-		}
-		// Every key with fields, and every nested value, has a bracket.
-		if name := token.String(); strings.ContainsAny(name, "{[") {
-			if element, err := fieldpath.DeserializePathElement(name); err == nil && isUnsupportedKey(element) {
-				return true
-			}
-		}
-	}
-}
-
-// isUnsupportedKey reports whether element identifies a list item by a map, by a list or by more
-// than maxKeyFields fields.
-func isUnsupportedKey(element fieldpath.PathElement) bool {
-	isNested := func(v value.Value) bool { return v.IsMap() || v.IsList() }
-	switch {
-	case element.Key != nil:
-		key := *element.Key
-		return len(key) > maxKeyFields || slices.ContainsFunc(key, func(f value.Field) bool { return isNested(f.Value) })
-	case element.Value != nil:
-		return isNested(*element.Value)
-	default:
-		return false
-	}
-}
-
-// managedFieldsError returns Invalid for the child with the kind and the name of desired.
-func managedFieldsError(desired *unstructured.Unstructured, detail string) error {
+// invalidManagedFields returns Invalid for the child with the kind and the name of desired.
+func invalidManagedFields(desired *unstructured.Unstructured, exceeded managedfields.LimitError) error {
 	return apierrors.NewInvalid(desired.GroupVersionKind().GroupKind(), desired.GetName(),
-		field.ErrorList{field.Forbidden(field.NewPath("metadata", "managedFields"), detail)})
+		field.ErrorList{field.Forbidden(field.NewPath("metadata", "managedFields"), exceeded.Error())})
 }

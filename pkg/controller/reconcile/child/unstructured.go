@@ -45,7 +45,7 @@ func normalize(original any) (*unstructured.Unstructured, []byte, error) {
 	if child.GetAPIVersion() == "v1" {
 		keepKeysWithoutValue(child.Object)
 	}
-	dropUnset(child.Object, !mayBeFreeForm(child.GroupVersionKind().Group))
+	dropUnset(child.Object, builtin.HasClient(child.GroupVersionKind().Group))
 
 	metadata, _ := child.Object["metadata"].(map[string]any)
 	maps.DeleteFunc(metadata, func(_ string, value any) bool { return isEmpty(value) })
@@ -98,8 +98,8 @@ func dropUnset(value any, isBuiltIn bool) {
 	case map[string]any:
 		ports, _ := value["ports"].([]any)
 		for _, port := range ports {
-			if isBuiltIn && asStruct(port)["protocol"] == "" {
-				delete(asStruct(port), "protocol")
+			if fields, _ := port.(map[string]any); isBuiltIn && fields["protocol"] == "" {
+				delete(fields, "protocol")
 			}
 		}
 		for name, field := range value {
@@ -113,19 +113,6 @@ func dropUnset(value any, isBuiltIn bool) {
 			dropUnset(item, isBuiltIn)
 		}
 	}
-}
-
-// mayBeFreeForm reports whether the kinds in the given API group can contain fields without a
-// schema. Only custom resources can contain such fields, so it returns false for built-in groups.
-// Callers must not compare the values of built-in kinds, because the API server drops their empty
-// values.
-func mayBeFreeForm(group string) bool {
-	return !builtin.HasClient(group)
-}
-
-func asStruct(value any) map[string]any {
-	fields, _ := value.(map[string]any)
-	return fields
 }
 
 func isEmpty(value any) bool {
@@ -144,19 +131,4 @@ func contentOf(o informer.Object) map[string]any {
 	// This cannot fail, because o was decoded from a response.
 	content, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
 	return content
-}
-
-// valueAt returns the value at path in o. It converts only that value to maps and slices, because
-// converting all of a large object can take a hundred times the object's size in memory.
-func valueAt(o informer.Object, path []string) (value any, found bool) {
-	data, _ := json.Marshal(o) // cannot fail: o was decoded from a response
-	for _, name := range path {
-		var fields map[string]runtime.RawExtension
-		if json.Unmarshal(data, &fields) != nil {
-			return nil, false
-		}
-		data = fields[name].Raw
-	}
-	err := json.Unmarshal(data, &value)
-	return value, err == nil
 }

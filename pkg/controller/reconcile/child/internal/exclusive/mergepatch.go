@@ -1,43 +1,25 @@
-package child
+package exclusive
 
 import (
-	"context"
-	"slices"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/json"
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// dryRun asks the API server whether applying patch would be valid if the child had the
-// managedFields of live. A dry run of an apply always uses the stored managedFields, so dryRun
-// sends a strategic merge patch with the same effect.
-func (s *Set[T]) dryRun(ctx context.Context, patch *unstructured.Unstructured, live T) error {
-	theirEntries := slices.DeleteFunc(slices.Clone(live.GetManagedFields()), s.isOurs)
-	theirs, err := s.allFields(patch, theirEntries)
-	if err != nil {
-		return err
-	}
-	ours, err := s.ourFields(patch, live)
-	if err != nil {
-		return err
-	}
+// MergePatch returns a strategic merge patch that has the same effect on live as a server-side
+// apply of configured. ours holds the fields that the applying field manager owns, and theirs holds
+// the fields that other writers own.
+func MergePatch(configured, live map[string]any, ours, theirs *fieldpath.Set) map[string]any {
+	patch := runtime.DeepCopyJSON(configured)
 	owned := ownership{ours: ours, theirs: theirs}
-	patch = patch.DeepCopy()
-	structPair{configured: patch.Object, live: contentOf(live)}.walk(owned.addRemovals)
-	data, _ := json.Marshal(patch.Object) // cannot fail: it was decoded from JSON
-	options := metav1.PatchOptions{FieldManager: s.owner.fieldManager, DryRun: []string{metav1.DryRunAll}}
-	_, err = s.client(patch.GetNamespace()).Patch(ctx, patch.GetName(), types.StrategicMergePatchType, data, options)
-	return err
+	structPair{configured: patch, live: live}.walk(owned.addRemovals)
+	return patch
 }
 
-// ownership holds the fields of a child that the Set owns, and the fields that other writers own.
+// ownership holds the two sets of fields that were passed to MergePatch.
 type ownership struct{ ours, theirs *fieldpath.Set }
 
 // addRemovals adds directives to p.configured that remove what an apply would remove: the values
-// that only the Set owns and that are not configured.
+// that are ours alone and that are not configured.
 func (o ownership) addRemovals(p structPair) {
 	for field, liveValue := range p.live {
 		path := p.pathTo(field)
@@ -73,4 +55,18 @@ func (o ownership) addItemRemovals(p structPair, list string) {
 	if items != nil {
 		p.configured[list] = items
 	}
+}
+
+// hasPartOf reports whether fields contains path, or any path below it.
+func hasPartOf(fields *fieldpath.Set, path fieldpath.Path) bool {
+	if fields.Has(path) {
+		return true
+	}
+	for _, element := range path {
+		var found bool
+		if fields, found = fields.Children.Get(element); !found {
+			return false
+		}
+	}
+	return true
 }

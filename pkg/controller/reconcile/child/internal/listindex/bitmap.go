@@ -1,4 +1,4 @@
-package child
+package listindex
 
 import (
 	"cmp"
@@ -7,7 +7,7 @@ import (
 )
 
 // bitmap is a sparse set of positions in a list. It holds only the words that are not zero, in
-// ascending order. maxManagedFieldsBytes leaves room for fewer than 1,000 words, so an
+// ascending order. 512 KiB of managedFields leave room for fewer than 1,000 words, so an
 // intersection takes microseconds even if a tenant has chosen the positions.
 type bitmap []word
 

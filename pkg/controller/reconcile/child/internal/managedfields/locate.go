@@ -1,0 +1,49 @@
+package managedfields
+
+import (
+	"bytes"
+
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// Locate follows nested keys, such as "f:metadata" and "f:labels", through the JSON of an entry. It
+// returns the start and end offsets of the last key, including its quotes. found is false if a key
+// is missing or the JSON is invalid.
+//
+// Locate only scans the JSON up to that key, so it is fast and needs no limit.
+func Locate(data []byte, keys ...string) (start, end int64, found bool) {
+	decoder := newFieldsDecoder(data)
+	for _, key := range keys {
+		if start, end, found = findKey(decoder, key); !found {
+			break
+		}
+	}
+	return start, end, found
+}
+
+// newFieldsDecoder returns a decoder for the JSON of a managedFields entry. Like the API server, it
+// accepts duplicate names and invalid UTF-8.
+func newFieldsDecoder(data []byte) *jsontext.Decoder {
+	return jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+}
+
+// findKey is like Locate for one key in the next JSON object of decoder. It leaves decoder
+// positioned at the key's value.
+func findKey(decoder *jsontext.Decoder, key string) (start, end int64, found bool) {
+	if token, err := decoder.ReadToken(); err != nil || token.Kind() != '{' {
+		return 0, 0, false
+	}
+	for decoder.PeekKind() == '"' {
+		quoted, err := decoder.ReadValue()
+		if err != nil {
+			break
+		}
+		if name, err := jsontext.AppendUnquote(nil, quoted); err == nil && string(name) == key {
+			return decoder.InputOffset() - int64(len(quoted)), decoder.InputOffset(), true
+		}
+		if err := decoder.SkipValue(); err != nil {
+			break
+		}
+	}
+	return 0, 0, false
+}

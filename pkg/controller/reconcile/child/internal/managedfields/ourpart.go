@@ -1,0 +1,115 @@
+package managedfields
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/json"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child/internal/listindex"
+)
+
+// OurPart returns the object's value at path, without the map entries and list items that are not
+// ours. Applying the result keeps all of our fields below path, and takes no field from another
+// writer. path consists of at least one field name or map key. found is false if the object has no
+// such value, or if no part of the value is ours.
+func (o *Ownership) OurPart(path []string) (part any, found bool, _ error) {
+	ours, err := o.Ours()
+	if err != nil {
+		return nil, false, err
+	}
+	parent, name := path[:len(path)-1], path[len(path)-1]
+	if !hasField(below(ours, parent), name) {
+		return nil, false, nil
+	}
+	value, found := valueAt(o.object, path)
+	if !found {
+		return nil, false, nil
+	}
+	managed, err := o.parser.parseAll(o.entries)
+	if err != nil {
+		return nil, false, err
+	}
+	filter := valueFilter{ours: below(ours, parent), managed: below(managed, parent), indexes: listindex.Cache{}}
+	return filter.keepAt(fieldpath.FieldNameElement(name), value), true, nil
+}
+
+// valueFilter selects our part of one map or list. The paths in both sets are relative to that map
+// or list. Three rules decide what is kept, and each rule has its own method.
+type valueFilter struct {
+	ours    *fieldpath.Set
+	managed *fieldpath.Set // the fields of all writers, including ours
+	indexes listindex.Cache
+}
+
+// keepAt returns our part of value, which is the map entry or the list item that element
+// identifies. If nobody owns anything below element, then value is a scalar or is atomic, and is
+// kept whole. Our own fields cannot show that, because others can fill an empty map that is ours.
+func (f valueFilter) keepAt(element fieldpath.PathElement, value any) any {
+	managed, hasOwnedParts := f.managed.Children.Get(element)
+	if !hasOwnedParts {
+		return value
+	}
+	nested := valueFilter{ours: f.ours.WithPrefix(element), managed: managed, indexes: f.indexes}
+	switch value := value.(type) {
+	case map[string]any:
+		return nested.keepEntries(value)
+	case []any:
+		return nested.keepItems(value)
+	default:
+		return value
+	}
+}
+
+// keepEntries keeps each map entry that is ours, wholly or in part.
+func (f valueFilter) keepEntries(entries map[string]any) map[string]any {
+	kept := map[string]any{}
+	for name, value := range entries {
+		if hasField(f.ours, name) {
+			kept[name] = f.keepAt(fieldpath.FieldNameElement(name), value)
+		}
+	}
+	return kept
+}
+
+// keepItems keeps each list item that matches one of our keys, in the order of the list.
+func (f valueFilter) keepItems(items []any) []any {
+	kept := []any{}
+	matcher := f.indexes.NewMatcher(f.ours, items)
+	for _, item := range items {
+		if element := matcher.Find(item); element != nil {
+			kept = append(kept, f.keepAt(*element, item))
+		}
+	}
+	return kept
+}
+
+// below returns the part of fields that is nested under path, relative to path.
+func below(fields *fieldpath.Set, path []string) *fieldpath.Set {
+	for _, name := range path {
+		fields = fields.WithPrefix(fieldpath.FieldNameElement(name))
+	}
+	return fields
+}
+
+// hasField reports whether fields contains the field with the given name, or any path below it.
+func hasField(fields *fieldpath.Set, name string) bool {
+	element := fieldpath.FieldNameElement(name)
+	_, hasParts := fields.Children.Get(element)
+	return hasParts || fields.Members.Has(element)
+}
+
+// valueAt returns the value at path in o. It converts only that value to maps and slices, because
+// converting all of a large object can take a hundred times the object's size in memory.
+func valueAt(o metav1.Object, path []string) (value any, found bool) {
+	data, _ := json.Marshal(o) // cannot fail: o was decoded from a response
+	for _, name := range path {
+		var fields map[string]runtime.RawExtension
+		if json.Unmarshal(data, &fields) != nil {
+			return nil, false
+		}
+		data = fields[name].Raw
+	}
+	err := json.Unmarshal(data, &value)
+	return value, err == nil
+}
