@@ -22,10 +22,15 @@ type index struct {
 }
 
 // keyField is one field in the key of a list item. In a list of type set, the name is empty and the
-// value is the whole item. The value is JSON, so that the integer 80 equals the float 80.0.
+// value is the whole item. The value is JSON, so that values of any type can be compared.
 type keyField struct{ name, value string }
 
 func newKeyField(name string, value any) keyField {
+	// Package fieldpath parses every number in a key as a float64, which rounds integers above
+	// 2^53. Round the item's value in the same way, or the item would not match its own key.
+	if integer, isInteger := value.(int64); isInteger {
+		value = float64(integer)
+	}
 	data, _ := json.Marshal(value) // cannot fail: it was decoded from JSON
 	return keyField{name: name, value: string(data)}
 }
