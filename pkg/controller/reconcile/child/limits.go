@@ -20,7 +20,7 @@ import (
 // These constants limit what Apply reads. Beyond them, Apply returns Invalid and writes nothing.
 const (
 	// maxManagedFieldsBytes limits the managedFields of a child, because parsing them takes many
-	// times their size in memory. Ownership.CheckSize in package managedfields enforces it.
+	// times their size in memory. Parser.OwnershipOf in package managedfields enforces it.
 	maxManagedFieldsBytes = 512 << 10
 
 	// maxKeyFields limits the number of fields in the key of a list item, and each of these fields

@@ -2,7 +2,9 @@ package child_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -141,5 +143,25 @@ func TestReapplyTakesOverOnlyTheReplacement(t *testing.T) {
 	mergePatch := server.bodies[3]
 	if diff := cmp.Diff(want, mergePatch.GetManagedFields()); diff != "" {
 		t.Errorf("managedFields in the merge patch (-want +got):\n%s", diff)
+	}
+}
+
+// A trimmer drops the entries for the status, so only the live child exceeds the limit.
+func TestReapplyRefusesLargeManagedFieldsThatTheCacheLacks(t *testing.T) {
+	const deployment = `{apiVersion: apps/v1, kind: Deployment,
+ spec: {template: {spec: {containers: [{name: a, readinessProbe: {%s: {port: 80}}}]}}}}`
+	desired := fmt.Sprintf(deployment, "httpGet")
+	cached := newChild(t, desired, managedBy(ours(`{}`)))
+	large := newEntry("intruder", metav1.ManagedFieldsOperationUpdate, tree{"f:" + strings.Repeat("x", 1<<20): tree{}})
+	large.Subresource = "status"
+	live := changed(cached, managedBy(ours(`{}`), large))
+	live.Object["spec"] = parseYAML(fmt.Sprintf(deployment, "tcpSocket"))["spec"]
+	set, server := newSet(t, []call{{request: applyVersion7, err: errInvalid}, {request: get, response: live}}, cached)
+
+	_, err := set.Apply(t.Context(), newOwner(), parse(t, desired))
+
+	server.expectScriptDone(t)
+	if want := "the limit is 524288"; !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), want) {
+		t.Errorf("got the error %v, want Invalid with %q", err, want)
 	}
 }

@@ -39,7 +39,23 @@ func newOwnership(t *testing.T, content string, entries ...metav1.ManagedFieldsE
 	t.Helper()
 	object := &unstructured.Unstructured{Object: parse(t, content)}
 	object.SetManagedFields(entries)
-	return NewParser("us", testLimits).OwnershipOf(object)
+	o, err := NewParser("us", testLimits).OwnershipOf(object)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+func TestAllEntriesCountTowardTheSizeLimit(t *testing.T) {
+	entry := applied(t, "them", `f:a: {}`)
+	limits := testLimits
+	limits.MaxBytes = 2 * entry.Size()
+	for count, wantError := range map[int]bool{2: false, 3: true} {
+		object := &metav1.ObjectMeta{ManagedFields: slices.Repeat([]metav1.ManagedFieldsEntry{entry}, count)}
+		if _, err := NewParser("us", limits).OwnershipOf(object); errors.As(err, new(LimitError)) != wantError {
+			t.Errorf("%d entries: got the error %v, want a LimitError: %t", count, err, wantError)
+		}
+	}
 }
 
 func TestOnlyOurAppliesAreOurs(t *testing.T) {

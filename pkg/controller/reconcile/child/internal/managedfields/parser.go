@@ -51,21 +51,19 @@ func NewParser(manager string, limits Limits) *Parser {
 	return &Parser{manager: manager, limits: limits, cache: lru.New(limits.CachedEntries)}
 }
 
-// OwnershipOf returns the Ownership of object. It parses nothing yet.
-func (p *Parser) OwnershipOf(object metav1.Object) *Ownership {
-	return &Ownership{parser: p, object: object, entries: object.GetManagedFields()}
-}
-
-// CheckSize returns an error if the managedFields are too large to parse.
-func (o *Ownership) CheckSize() error {
+// OwnershipOf returns the Ownership of object, or an error if its managedFields are too large. Only
+// an Ownership parses entries, so nothing is parsed without this check.
+func (p *Parser) OwnershipOf(object metav1.Object) (*Ownership, error) {
+	entries := object.GetManagedFields()
 	size := 0
-	for _, entry := range o.entries {
+	for _, entry := range entries {
 		size += entry.Size()
 	}
-	if limit := o.parser.limits.MaxBytes; size > limit {
-		return LimitError(fmt.Sprintf("they have %d bytes, and the limit is %d: remove fields from the object", size, limit))
+	if size > p.limits.MaxBytes {
+		return nil, LimitError(fmt.Sprintf("they have %d bytes, and the limit is %d: remove fields from the object",
+			size, p.limits.MaxBytes))
 	}
-	return nil
+	return &Ownership{parser: p, object: object, entries: entries}, nil
 }
 
 // parse returns the fields in entry, or an error if the entry has an unsupported list key. The
