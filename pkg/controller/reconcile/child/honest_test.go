@@ -6,8 +6,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/klog/v2"
+	"k8s.io/klog/v2/ktesting"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 )
@@ -128,4 +131,39 @@ func TestRandomListIsAppliedOnlyIfAnItemIsLost(t *testing.T) {
 		f.cache(changed(applied, managedBy(ours(toJSON(tree{"f:list": owned})))))
 		mustSucceed(t, f.apply(manifest, call{request: applyVersion7}))
 	}
+}
+
+func TestDroppedHistoriesAreLoggedOnceAMinute(t *testing.T) {
+	if testing.Short() {
+		t.Skip("reverts 14,000 children")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		logger := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true), ktesting.Verbosity(0)))
+		ctx := klog.NewContext(t.Context(), logger)
+		drifted, desired := driftedSettings(t), parse(t, settings)
+		set := newSetFor(&fixedServer[object]{})
+		mustSucceed(t, set.Informer().GetIndexer().Add(drifted))
+
+		for i, step := range []struct {
+			after                  time.Duration
+			newChildren, wantLines int
+		}{
+			{newChildren: 12_000, wantLines: 0},
+			{newChildren: 2000, wantLines: 1},
+			{after: 59 * time.Second, newChildren: 10, wantLines: 1},
+			{after: time.Second, newChildren: 10, wantLines: 2},
+			{after: quietPeriod, newChildren: 10, wantLines: 2}, // the expired histories make room
+		} {
+			time.Sleep(step.after)
+			for n := range step.newChildren {
+				drifted.SetUID(types.UID(fmt.Sprint(i, "-", n)))
+				_, err := set.Apply(ctx, newOwner(), desired)
+				mustSucceed(t, err)
+			}
+			log := logger.GetSink().(ktesting.Underlier).GetBuffer().String()
+			if got := strings.Count(log, `without a backoff resource="deployments.apps"`); got != step.wantLines {
+				t.Fatalf("step %d: got %d log lines in total, want %d", i, got, step.wantLines)
+			}
+		}
+	})
 }

@@ -55,7 +55,7 @@ const (
 	// maxHistoryBytes limits the revert histories of all children together. It is enough for 12,000
 	// children with one contested field each. A limit for each child would not be a bound, because
 	// a history outlives its child, and a tenant can keep deleting children. store.set in package
-	// reverts enforces it.
+	// reverts enforces it, and Limiter.Do logs when it is reached.
 	maxHistoryBytes = 16 << 20
 
 	// maxPathBytes limits the text of a path in a revert history, because thousands of paths can

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child/internal/reverts"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
@@ -43,7 +44,7 @@ func (s *Set[T]) revert(ctx context.Context, owner metav1.Object, desired *unstr
 		return true, nil
 	}
 	state := reverts.DesiredState{Hash: hashOf(desired), Shard: shardOf(owner), Generation: owner.GetGeneration()}
-	contested, err := s.revertLimiter.Do(current.GetUID(), state, changesOf(drifts), write)
+	contested, err := s.revertLimiter.Do(klog.FromContext(ctx), current.GetUID(), state, changesOf(drifts), write)
 	if err != nil {
 		return none, err
 	}

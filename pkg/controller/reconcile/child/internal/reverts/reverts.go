@@ -12,7 +12,9 @@ package reverts
 import (
 	"time"
 
+	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/klog/v2"
 )
 
 const (
@@ -44,13 +46,20 @@ type DesiredState struct {
 
 // Limiter counts the reverts of each field of many objects. It is safe for concurrent use.
 type Limiter struct {
+	resource  string
 	histories store
+	dropLog   rate.Sometimes
 }
 
 // NewLimiter returns a Limiter whose counts take about maxBytes of memory at most. Beyond that, the
-// Limiter forgets the object whose counts take the most memory.
-func NewLimiter(maxBytes int) *Limiter {
-	return &Limiter{histories: store{maxBytes: maxBytes, byObject: map[types.UID]storedHistory{}}}
+// Limiter forgets the object whose counts take the most memory. It logs that at most once a minute,
+// with the given name of the objects' resource.
+func NewLimiter(resource string, maxBytes int) *Limiter {
+	return &Limiter{
+		resource:  resource,
+		histories: store{maxBytes: maxBytes, byObject: map[types.UID]storedHistory{}},
+		dropLog:   rate.Sometimes{Interval: time.Minute},
+	}
 }
 
 // Do calls revert, unless changes is empty or all of its fields are in backoff. revert must undo
@@ -59,7 +68,7 @@ func NewLimiter(maxBytes int) *Limiter {
 //
 // Do returns the latest reverted change of a contested field, or nil if no field of the object is
 // contested. A field stays contested until a revert has lasted for QuietPeriod.
-func (l *Limiter) Do(object types.UID, desired DesiredState, changes []Change,
+func (l *Limiter) Do(logger klog.Logger, object types.UID, desired DesiredState, changes []Change,
 	revert func() (isModified bool, _ error)) (contested *Change, _ error) {
 	h := l.histories.get(object).currentFor(desired)
 	h.extendExpiry(changes)
@@ -76,7 +85,12 @@ func (l *Limiter) Do(object types.UID, desired DesiredState, changes []Change,
 		l.Forget(object)
 		return nil, nil
 	}
-	l.histories.set(object, h)
+	if hasDropped := l.histories.set(object, h); hasDropped {
+		l.dropLog.Do(func() {
+			logger.Info("Too many recent reverts to count, so contested fields can be reverted without a backoff",
+				"resource", l.resource, "limitBytes", l.histories.maxBytes)
+		})
+	}
 	return h.contested(), nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/klog/v2"
 )
 
 var changeOfA = []Change{{Field: ".a", Manager: "other"}}
@@ -18,7 +19,7 @@ func fight(t *testing.T, l *Limiter, object types.UID, changes []Change, times i
 	t.Helper()
 	for range times {
 		var err error
-		contested, err = l.Do(object, DesiredState{}, changes, func() (bool, error) {
+		contested, err = l.Do(klog.Logger{}, object, DesiredState{}, changes, func() (bool, error) {
 			count++
 			return true, nil
 		})
@@ -31,7 +32,7 @@ func fight(t *testing.T, l *Limiter, object types.UID, changes []Change, times i
 
 func TestBackoffDoublesAndOutlastsTheQuietPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := NewLimiter(1 << 20)
+		l := NewLimiter("things", 1<<20)
 		var got []int
 		for minute := range 100 {
 			count, contested := fight(t, l, "x", changeOfA, 10)
@@ -50,7 +51,8 @@ func TestBackoffDoublesAndOutlastsTheQuietPeriod(t *testing.T) {
 func TestWhatCountsAndWhatResetsTheCount(t *testing.T) {
 	do := func(desired DesiredState, isModified bool, err error) func(*testing.T, *Limiter) {
 		return func(t *testing.T, l *Limiter) {
-			if _, got := l.Do("x", desired, changeOfA, func() (bool, error) { return isModified, err }); !errors.Is(got, err) {
+			_, got := l.Do(klog.Logger{}, "x", desired, changeOfA, func() (bool, error) { return isModified, err })
+			if !errors.Is(got, err) {
 				t.Errorf("got the error %v, want %v", got, err)
 			}
 		}
@@ -69,7 +71,7 @@ func TestWhatCountsAndWhatResetsTheCount(t *testing.T) {
 		"Forget":                 {func(_ *testing.T, l *Limiter) { l.Forget("x") }, 5},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := NewLimiter(1 << 20)
+			l := NewLimiter("things", 1<<20)
 			fight(t, l, "x", changeOfA, 2)
 			test.afterTwoReverts(t, l)
 			if got, _ := fight(t, l, "x", changeOfA, 10); got != test.wantRemaining {
@@ -81,7 +83,7 @@ func TestWhatCountsAndWhatResetsTheCount(t *testing.T) {
 
 func TestLargestHistoryIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := NewLimiter(3000) // enough for two histories
+		l := NewLimiter("things", 3000) // enough for two histories
 		fight(t, l, "old", changeOfA, contestedAfter)
 		fight(t, l, "large", append([]Change{{Field: ".b"}}, changeOfA...), contestedAfter)
 		fight(t, l, "new", changeOfA, contestedAfter)
