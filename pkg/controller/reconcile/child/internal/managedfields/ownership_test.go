@@ -140,6 +140,9 @@ func TestUnsupportedKeyFailsOnlyItsOwnEntry(t *testing.T) {
 	for key, wantError := range map[string]bool{
 		`k:{"a":1,"b":"{["}`:    false,
 		`k:{"a":1,"b":1,"c":1}`: true,
+		`v:"{["`:                false,
+		`v:{"a":1}`:             true,
+		`v:[1]`:                 true,
 		`k:{"a":{}}`:            true,
 		`k:{"a":[]}`:            true,
 	} {
