@@ -9,9 +9,9 @@ import (
 )
 
 // A tenant can choose the desired object, and can forge the managedFields of the live object,
-// because the API server does not compare them with the schema. The cost of Apply must therefore
+// because the API server does not compare them with the schema. The memory of Apply must therefore
 // depend on the sum of the two sizes and not on their product, and what a Set remembers must be
-// bounded. TestCostOfApplyIsLinearForHostileInput asserts both rules for the memory.
+// bounded. TestCostOfApplyIsLinearForHostileInput asserts both rules.
 //
 // The limits in this file cover what an index cannot. A limit can cause an error or an additional
 // request, but it never changes the content of a write. This file lists every limit. The internal
