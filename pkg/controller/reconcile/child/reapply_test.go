@@ -165,3 +165,18 @@ func TestReapplyRefusesLargeManagedFieldsThatTheCacheLacks(t *testing.T) {
 		t.Errorf("got the error %v, want Invalid with %q", err, want)
 	}
 }
+
+// Taking over a field can make the managedFields larger. The limit applies only to the stored ones.
+func TestReapplyRepairsAChildAtTheSizeLimit(t *testing.T) {
+	own, padding := ours(`{}`), theirs(`{f:a: {}}`)
+	padding.Manager = strings.Repeat("x", 500_000) // the size also depends on the digits of this length
+	padding.Manager += strings.Repeat("x", 512<<10-own.Size()-padding.Size())
+	replaced := changed(serviceWithReplacedPort(t), managedBy(own, padding))
+
+	mustSucceed(t, newDriftFixture(t, replaced).apply(webService,
+		call{request: applyVersion7, err: errDuplicateName},
+		call{request: get, response: replaced},
+		call{request: dryRunPatch, response: replaced},
+		call{request: patchVersion7, response: changed(replaced, atVersion("8"))},
+		call{request: applyVersion8}))
+}

@@ -38,12 +38,6 @@ func (o *Ownership) Ours() (_ *fieldpath.Set, err error) {
 	return o.ours, err
 }
 
-// Theirs returns the fields in all other entries. A field can be both ours and theirs. The result
-// must not be modified.
-func (o *Ownership) Theirs() (*fieldpath.Set, error) {
-	return o.parser.parseAll(slices.DeleteFunc(slices.Clone(o.entries), o.isOurs))
-}
-
 // OtherManagers returns, for each of the given fields, the name of a field manager that owns the
 // field or a part of it. The name is empty if there is no such manager. The entry for our applies
 // is ignored, and so is an entry with an unsupported list key.

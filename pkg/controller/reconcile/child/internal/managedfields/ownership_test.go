@@ -68,9 +68,6 @@ func TestOnlyOurAppliesAreOurs(t *testing.T) {
 	if got, err := o.Ours(); err != nil || !got.Equals(fieldpath.NewSet(path("a"))) {
 		t.Errorf("Ours: got %v and the error %v, want .a", got, err)
 	}
-	if got, err := o.Theirs(); err != nil || !got.Equals(fieldpath.NewSet(path("b"), path("c"), path("d", "e"))) {
-		t.Errorf("Theirs: got %v and the error %v, want .b, .c and .d.e", got, err)
-	}
 	got := o.OtherManagers([]fieldpath.Path{path("a"), path("b"), path("d"), path("d", "x")})
 	if want := []string{"", "us", "them", ""}; !slices.Equal(got, want) {
 		t.Errorf("OtherManagers: got %q, want %q", got, want)
@@ -131,8 +128,11 @@ func TestTakeOver(t *testing.T) {
 	got, err := o.TakeOver([]fieldpath.Path{fieldpath.MakePathOrDie("a"), fieldpath.MakePathOrDie("defaulted")}, "v1")
 
 	want := []metav1.ManagedFieldsEntry{applied(t, "them", `f:c: {}`), applied(t, "us", `f:a: {.: {}, f:b: {}}, f:defaulted: {}`)}
-	if diff := cmp.Diff(want, got); err != nil || diff != "" {
-		t.Errorf("got the error %v and these entries (-want +got):\n%s", err, diff)
+	if diff := cmp.Diff(want, got.Entries); err != nil || diff != "" {
+		t.Fatalf("got the error %v and these entries (-want +got):\n%s", err, diff)
+	}
+	if got.Ours.String() != ".a\n.defaulted\n.a.b" || got.Theirs.String() != ".c" {
+		t.Errorf("got our fields %q and their fields %q, want the fields of the entries", got.Ours, got.Theirs)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestUnsupportedKeyFailsOnlyItsOwnEntry(t *testing.T) {
 		if _, err := o.Ours(); err != nil {
 			t.Errorf("%s: got the error %v for our entry, want none", key, err)
 		}
-		if _, err := o.Theirs(); errors.As(err, new(LimitError)) != wantError {
+		if _, err := o.TakeOver(nil, "v1"); errors.As(err, new(LimitError)) != wantError {
 			t.Errorf("%s: got the error %v for their entry, want a LimitError: %t", key, err, wantError)
 		}
 	}
