@@ -13,9 +13,9 @@ import (
 // depend on the sum of the two sizes and not on their product, and what a Set remembers must be
 // bounded. TestCostOfApplyIsLinearForHostileInput asserts both rules.
 //
-// The limits in this file cover what an index cannot. A limit can cause an error or an additional
-// request, but it never changes the content of a write. This file lists every limit. The internal
-// packages define none, and receive theirs from NewSet.
+// This file defines every limit on untrusted input and on memory, and NewSet passes the limits to
+// the internal packages. A limit can cause an error or an additional request, but it never changes
+// the content of a write.
 
 // These constants limit what Apply reads. Beyond them, Apply returns Invalid and writes nothing.
 const (
@@ -30,32 +30,33 @@ const (
 	maxKeyFields = 16
 
 	// maxRepairedBytes limits the size, as protobuf, of a typed child in which Apply looks for
-	// excluded fields. That needs the child as maps, which can take a hundred times that size.
-	// Set.reapply enforces it.
+	// excluded fields. The search converts the child to maps, which can be a hundred times as
+	// large. Set.reapply enforces the limit.
 	maxRepairedBytes = 256 << 10
 )
 
-// These constants limit what a Set remembers. Beyond them, the Set parses an entry again, reverts a
-// contested field without a backoff, or creates a child that the garbage collector deletes again.
+// These constants limit what a Set remembers. Exceeding them causes no error.
 const (
-	// rememberedFieldSets and maxRememberedBytes limit the number and the size of the managedFields
+	// cachedEntries and maxCachedBytes limit the number and the size of the managedFields
 	// entries that stay parsed. Most children of a kind have the same entries, so a few are enough.
 	// Parser.parse in package managedfields enforces both.
-	rememberedFieldSets = 32
-	maxRememberedBytes  = 8 << 10
+	cachedEntries  = 32
+	maxCachedBytes = 8 << 10
 
 	// sharedManagedFields limits the distinct managedFields that a trimmer keeps for sharing,
-	// because they outlive their children. trimmer.intern enforces it, and maxRememberedBytes too.
+	// because they outlive their children. trimmer.intern enforces this limit and maxCachedBytes.
 	sharedManagedFields = 128
 
 	// rememberedOwners limits the owners for which a Set remembers the children that it created,
 	// because a Set is not told when an owner is deleted. The LRU cache in creations enforces it.
+	// For a forgotten owner, the Set can create a child that is garbage collected at once.
 	rememberedOwners = 1000
 
 	// maxHistoryBytes limits the revert histories of all children together. It is enough for 12,000
 	// children with one contested field each. A limit for each child would not be a bound, because
 	// a history outlives its child, and a tenant can keep deleting children. store.set in package
-	// reverts enforces it, and Limiter.Do logs when it is reached.
+	// reverts enforces it, and Limiter.Do logs when it is reached. A contested field can then be
+	// reverted without a backoff.
 	maxHistoryBytes = 16 << 20
 
 	// maxPathBytes limits the text of a path in a revert history, because thousands of paths can
@@ -67,8 +68,8 @@ const (
 var parserLimits = managedfields.Limits{
 	MaxBytes:       maxManagedFieldsBytes,
 	MaxKeyFields:   maxKeyFields,
-	CachedEntries:  rememberedFieldSets,
-	MaxCachedBytes: maxRememberedBytes,
+	CachedEntries:  cachedEntries,
+	MaxCachedBytes: maxCachedBytes,
 }
 
 // invalidManagedFields returns Invalid for the child with the kind and the name of desired.

@@ -10,17 +10,17 @@ import (
 // the fields that other writers own.
 func MergePatch(configured, live map[string]any, ours, theirs *fieldpath.Set) map[string]any {
 	patch := runtime.DeepCopyJSON(configured)
-	owned := ownership{ours: ours, theirs: theirs}
+	owned := ownedFields{ours: ours, theirs: theirs}
 	structPair{configured: patch, live: live}.walk(owned.addRemovals)
 	return patch
 }
 
-// ownership holds the two sets of fields that were passed to MergePatch.
-type ownership struct{ ours, theirs *fieldpath.Set }
+// ownedFields holds the two sets of fields that were passed to MergePatch.
+type ownedFields struct{ ours, theirs *fieldpath.Set }
 
 // addRemovals adds directives to p.configured that remove what an apply would remove: the values
 // that are ours alone and that are not configured.
-func (o ownership) addRemovals(p structPair) {
+func (o ownedFields) addRemovals(p structPair) {
 	for field, liveValue := range p.live {
 		path := p.pathTo(field)
 		isDropped := p.configured[field] == nil && hasPartOf(o.ours, path)
@@ -36,7 +36,7 @@ func (o ownership) addRemovals(p structPair) {
 }
 
 // addItemRemovals is like addRemovals for the items of a list. It ignores other types of fields.
-func (o ownership) addItemRemovals(p structPair, list string) {
+func (o ownedFields) addItemRemovals(p structPair, list string) {
 	items, _ := p.configured[list].([]any)
 	// A strategic merge patch confuses ports that differ only in protocol, so replace all ports.
 	isReplaced := list == "ports"

@@ -7,7 +7,7 @@ import (
 )
 
 // bitmap is a sparse set of positions in a list. It holds only the words that are not zero, in
-// ascending order. 512 KiB of managedFields leave room for fewer than 1,000 words, so an
+// ascending order. Even a list of 60,000 elements needs fewer than 1,000 words, so an
 // intersection takes microseconds even if a tenant has chosen the positions.
 type bitmap []word
 

@@ -86,7 +86,7 @@ func (x *index) claimedBy(items []any) (claimed bitmap) {
 // find returns the position of the first element that has all the given key fields, and that is not
 // in skipped.
 func (x *index) find(key []keyField, skipped bitmap) (position int, found bool) {
-	required := make([]bitmap, 0, 20) // a constant capacity avoids an allocation
+	required := make([]bitmap, 0, 8) // avoids an allocation for keys of a usual length
 	required = append(required, x.all)
 	for _, field := range key {
 		required = append(required, x.byField[field])

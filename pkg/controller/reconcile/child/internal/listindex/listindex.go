@@ -3,14 +3,15 @@
 // which fields form the key of the list.
 //
 // An item can omit any key field that has a default, such as the protocol of a port. An item
-// therefore matches the first element that agrees with all key fields that the item sets. If the
-// item omits a key field, it skips the elements whose complete key an item of its list sets. That
-// way, {port: 80} is not taken for {port: 80, protocol: UDP}.
+// therefore matches the first element that agrees with all key fields that the item sets.
+//
+// An item that sets all key fields claims its element. An item that omits a key field never matches
+// a claimed element, so {port: 80} is not taken for its neighbor {port: 80, protocol: UDP}.
 //
 // # Limits
 //
-// The default values are unknown. If two items both omit key fields, they can match the same
-// element.
+//   - The default values are unknown. Two items that omit key fields can match the same element.
+//   - Numbers are compared as floats. Two integers above 2^53 can match the same element.
 package listindex
 
 import (

@@ -36,6 +36,7 @@ func TestFind(t *testing.T) {
 	}{
 		"a key":                  {[]string{`k:{"name":"a"}`}, `[{name: b}, {name: a, image: x}]`, []string{"", `k:{"name":"a"}`}},
 		"a set":                  {[]string{`v:1`, `v:"2"`}, `[1, "1", 2, "2"]`, []string{`v:1`, "", "", `v:"2"`}},
+		"a large integer":        {[]string{`v:9007199254740993`}, `[9007199254740993]`, []string{`v:9007199254740992`}},
 		"an omitted key field":   {[]string{tcp}, `[{port: 80}, {port: 81}]`, []string{tcp, ""}},
 		"a claimed element":      {[]string{sctp, tcp}, `[{port: 80}, {port: 80, protocol: SCTP}]`, []string{tcp, sctp}},
 		"only a claimed element": {[]string{sctp}, `[{port: 80}, {port: 80, protocol: SCTP}]`, []string{"", sctp}},

@@ -19,7 +19,7 @@ func (o *Ownership) OurPart(path []string) (part any, found bool, _ error) {
 		return nil, false, err
 	}
 	parent, name := path[:len(path)-1], path[len(path)-1]
-	if !hasField(below(ours, parent), name) {
+	if !hasField(subtree(ours, parent), name) {
 		return nil, false, nil
 	}
 	value, found := valueAt(o.object, path)
@@ -30,12 +30,12 @@ func (o *Ownership) OurPart(path []string) (part any, found bool, _ error) {
 	if err != nil {
 		return nil, false, err
 	}
-	filter := valueFilter{ours: below(ours, parent), managed: below(managed, parent), indexes: listindex.Cache{}}
+	filter := valueFilter{ours: subtree(ours, parent), managed: subtree(managed, parent), indexes: listindex.Cache{}}
 	return filter.keepAt(fieldpath.FieldNameElement(name), value), true, nil
 }
 
 // valueFilter selects our part of one map or list. The paths in both sets are relative to that map
-// or list. Three rules decide what is kept, and each rule has its own method.
+// or list.
 type valueFilter struct {
 	ours    *fieldpath.Set
 	managed *fieldpath.Set // the fields of all writers, including ours
@@ -44,7 +44,8 @@ type valueFilter struct {
 
 // keepAt returns our part of value, which is the map entry or the list item that element
 // identifies. If nobody owns anything below element, then value is a scalar or is atomic, and is
-// kept whole. Our own fields cannot show that, because others can fill an empty map that is ours.
+// kept whole. This test needs the fields of all writers: if we have applied an empty map and
+// others have filled it, our own fields make the map look atomic.
 func (f valueFilter) keepAt(element fieldpath.PathElement, value any) any {
 	managed, hasOwnedParts := f.managed.Children.Get(element)
 	if !hasOwnedParts {
@@ -84,8 +85,8 @@ func (f valueFilter) keepItems(items []any) []any {
 	return kept
 }
 
-// below returns the part of fields that is nested under path, relative to path.
-func below(fields *fieldpath.Set, path []string) *fieldpath.Set {
+// subtree returns the part of fields that is nested under path, relative to path.
+func subtree(fields *fieldpath.Set, path []string) *fieldpath.Set {
 	for _, name := range path {
 		fields = fields.WithPrefix(fieldpath.FieldNameElement(name))
 	}

@@ -11,7 +11,7 @@ import (
 // Ownership describes who owns the fields of one version of an object. It is not safe for
 // concurrent use.
 //
-// Each method parses only the entries that it needs. An object that is up to date therefore costs
+// Each method parses only the entries that it needs. An object that is up to date usually costs
 // only our own entry, and an unsupported list key in another entry is no error until it matters.
 type Ownership struct {
 	parser  *Parser

@@ -44,7 +44,8 @@ type DesiredState struct {
 	Generation  int64
 }
 
-// Limiter counts the reverts of each field of many objects. It is safe for concurrent use.
+// Limiter counts the reverts of each field of many objects. It is safe for concurrent use, but
+// concurrent reverts of one object can count as a single revert.
 type Limiter struct {
 	resource  string
 	histories store
@@ -52,8 +53,8 @@ type Limiter struct {
 }
 
 // NewLimiter returns a Limiter whose counts take about maxBytes of memory at most. Beyond that, the
-// Limiter forgets the object whose counts take the most memory. It logs that at most once a minute,
-// with the given name of the objects' resource.
+// Limiter forgets the object whose counts take the most memory. It then logs a message, at most
+// once a minute. resource names the objects in that message.
 func NewLimiter(resource string, maxBytes int) *Limiter {
 	return &Limiter{
 		resource:  resource,
@@ -63,11 +64,12 @@ func NewLimiter(resource string, maxBytes int) *Limiter {
 }
 
 // Do calls revert, unless changes is empty or all of its fields are in backoff. revert must undo
-// all changes, and report whether that has modified the object. Only such a call is counted. If
-// revert fails, Do records nothing and returns the error.
+// all changes, and report whether that has modified the object. Do counts a revert only if the
+// object was modified. If revert fails, Do records nothing and returns the error.
 //
 // Do returns the latest reverted change of a contested field, or nil if no field of the object is
-// contested. A field stays contested until a revert has lasted for QuietPeriod.
+// contested. A field stays contested until a revert has lasted for QuietPeriod. For a field in
+// changes that is in backoff, Do therefore keeps the count until QuietPeriod after the backoff.
 func (l *Limiter) Do(logger klog.Logger, object types.UID, desired DesiredState, changes []Change,
 	revert func() (isModified bool, _ error)) (contested *Change, _ error) {
 	h := l.histories.get(object).currentFor(desired)
