@@ -13,6 +13,9 @@ import (
 // ours. Applying the result keeps all of our fields below path, and takes no field from another
 // writer. path consists of at least one field name or map key. found is false if the object has no
 // such value, or if no part of the value is ours.
+//
+// If several items of a list match one of our keys, the result has those items with all their
+// fields, whoever owns them.
 func (o *Ownership) OurPart(path []string) (part any, found bool, _ error) {
 	ours, err := o.Ours()
 	if err != nil {
@@ -74,12 +77,26 @@ func (f valueFilter) keepEntries(entries map[string]any) map[string]any {
 }
 
 // keepItems keeps each list item that matches one of our keys, in the order of the list.
+//
+// Items that match the same key are kept whole, because the fields below that key describe at most
+// one of these items. Filtering the other items by those fields would delete their data.
 func (f valueFilter) keepItems(items []any) []any {
-	kept := []any{}
 	matcher := f.indexes.NewMatcher(f.ours, items)
-	for _, item := range items {
-		if element := matcher.Find(item); element != nil {
-			kept = append(kept, f.keepAt(*element, item))
+	elements := make([]*fieldpath.PathElement, len(items))
+	matches := map[*fieldpath.PathElement]int{}
+	for i, item := range items {
+		elements[i] = matcher.Find(item)
+		matches[elements[i]]++
+	}
+	kept := []any{}
+	for i, element := range elements {
+		if element == nil {
+			continue
+		}
+		if matches[element] > 1 {
+			kept = append(kept, items[i])
+		} else {
+			kept = append(kept, f.keepAt(*element, items[i]))
 		}
 	}
 	return kept

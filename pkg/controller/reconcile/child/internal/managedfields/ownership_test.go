@@ -111,6 +111,11 @@ func TestOurPart(t *testing.T) {
 			theirs: `f:x: {'k:{"k":1}': {f:b: {}}, 'k:{"k":2}': {.: {}, f:k: {}}}`,
 			want:   `x: [{k: 1, a: 1}]`,
 		},
+		"keys that round to the same float": {
+			live: `x: [{k: 9007199254740992, a: 1}, {k: 9007199254740993, b: 1}]`,
+			ours: `f:x: {'k:{"k":9007199254740992}': {.: {}, f:k: {}, f:a: {}}, 'k:{"k":9007199254740993}': {.: {}, f:k: {}, f:b: {}}}`,
+			want: `x: [{k: 9007199254740992, a: 1}, {k: 9007199254740993, b: 1}]`,
+		},
 	} {
 		o := newOwnership(t, "spec: {"+test.live+"}",
 			applied(t, "us", "f:spec: {"+test.ours+"}"), applied(t, "them", "f:spec: {"+test.theirs+"}"))
