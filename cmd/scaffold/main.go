@@ -27,10 +27,6 @@ import (
 //go:embed all:template
 var templates embed.FS
 
-// generatedManifests lists the manifests that the project's first "make test" writes. See
-// template/hack/generate.sh.tmpl.
-var generatedManifests = []string{"manifests/base/crds.yaml", "manifests/base/roles.yaml", "manifests/monitoring/alerts.yaml"}
-
 func main() {
 	var p project
 	flag.StringVar(&p.Module, "module", "", "Go module of the project, such as github.com/acme/shop")
@@ -79,7 +75,7 @@ func create(p project, dir string) error {
 	if err != nil {
 		return err
 	}
-	names := append(slices.Collect(maps.Keys(files)), generatedManifests...)
+	names := append(slices.Collect(maps.Keys(files)), generatedPaths(p)...)
 	if conflicts := findConflicts(dir, names); len(conflicts) > 0 {
 		return fmt.Errorf("DIRECTORY: the project would overwrite %s in %s: move these files away, or choose another directory",
 			strings.Join(conflicts, ", "), dir)
@@ -94,6 +90,21 @@ func create(p project, dir string) error {
 		}
 	}
 	return nil
+}
+
+// generatedPaths returns the files and directories that the project's first "make test" replaces.
+// Keep the list in sync with template/hack/generate.sh.tmpl.
+func generatedPaths(p project) []string {
+	return []string{
+		"go.sum",
+		"manifests/base/crds.yaml",
+		"manifests/base/roles.yaml",
+		"manifests/monitoring/alerts.yaml",
+		filepath.Join("pkg/apis", p.groupDirectory(), p.Version, "zz_generated.deepcopy.go"),
+		"pkg/generated/clientset/versioned",
+		"pkg/generated/listers",
+		"vendor", // if it exists, "go mod vendor" deletes all of its content
+	}
 }
 
 // findConflicts returns the sorted paths in dir that writing files would have to replace. These are

@@ -85,6 +85,26 @@ func TestAllConflictsAreNamedAndNothingIsWritten(t *testing.T) {
 	}
 }
 
+// The command itself writes none of these paths, but the project's first "make test" replaces them.
+func TestFilesThatGeneratingWouldReplaceAreConflicts(t *testing.T) {
+	for file, want := range map[string]string{
+		"go.sum":                          "go.sum",
+		"vendor/charts/redis/values.yaml": "vendor",
+		"pkg/generated/clientset/versioned/clientset.go":  "pkg/generated/clientset/versioned",
+		"pkg/generated/listers/other/v1/foo.go":           "pkg/generated/listers",
+		"pkg/apis/shop/v1alpha1/zz_generated.deepcopy.go": "pkg/apis/shop/v1alpha1/zz_generated.deepcopy.go",
+	} {
+		dir := t.TempDir() + "/shop"
+		writeFiles(t, dir, file, "pkg/generated/openapi/unrelated.go")
+
+		err := create(shop, dir)
+
+		if err == nil || !strings.Contains(err.Error(), "overwrite "+want+" in ") {
+			t.Errorf("%s: got the error %v, want it to name only %s", file, err, want)
+		}
+	}
+}
+
 func TestCloneIsReplacedWithARelativePath(t *testing.T) {
 	dir := t.TempDir() + "/shop"
 	must(t, create(shop, dir))
