@@ -25,8 +25,9 @@ import (
 //
 //   - If from is nil, a nil pointer or a nil slice, *to becomes its zero value. That is nil for a
 //     pointer or a slice, so the field is not applied.
-//   - A zero value that JSON omits is not applied, such as hostNetwork: false. Neither is a field
-//     that holds an empty list or map. A pointer to a zero value is applied, such as runAsUser: 0.
+//   - A zero value that JSON omits is not applied, such as hostNetwork: false. Neither is a zero
+//     metav1.Time, nor a field of from that holds an empty list or map. A pointer to a zero value
+//     is applied, such as runAsUser: 0.
 //   - Any other zero value that JSON does not omit is applied, and the Set then owns it. Examples
 //     are resources: {} in a container, and targetPort: 0 in a Service port. The API server
 //     defaults such a value as usual. To leave the field to other writers, set it to nil in *to.

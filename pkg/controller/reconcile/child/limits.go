@@ -17,7 +17,8 @@ import (
 // the internal packages. A limit can cause an error or an additional request, but it never changes
 // the content of a write.
 
-// These constants limit what Apply reads. Beyond them, Apply returns Invalid and writes nothing.
+// These constants limit which managedFields Apply reads. Beyond them, package managedfields returns
+// a LimitError, which Set.tryApply converts to Invalid, and Apply writes nothing.
 const (
 	// maxManagedFieldsBytes limits the managedFields of a child, because parsing them takes many
 	// times their size in memory. Parser.OwnershipOf in package managedfields enforces it.
@@ -28,12 +29,13 @@ const (
 	// The length of a scalar is not limited, because comparing even the longest takes microseconds.
 	// Parser.parse in package managedfields enforces it.
 	maxKeyFields = 16
-
-	// maxRepairedBytes limits the size, as protobuf, of a typed child in which Apply looks for
-	// excluded fields. The search converts the child to maps, which can be a hundred times as
-	// large. Set.reapply enforces the limit.
-	maxRepairedBytes = 256 << 10
 )
+
+// maxRepairedBytes limits the size, as protobuf, of a typed child in which Apply looks for excluded
+// fields. The search converts the child to maps, which can be a hundred times as large. A larger
+// child is applied as usual, but if the API server rejects it as Invalid, Apply returns that error
+// without a search. Set.reapply enforces the limit.
+const maxRepairedBytes = 256 << 10
 
 // These constants limit what a Set remembers. Exceeding them causes no error.
 const (

@@ -18,9 +18,9 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// Cache holds the indexes that one walk over an object has built. It changes no result, but it
-// keeps the cost linear: if several items match one key, the walk reaches the lists below that key
-// once for each item. A Cache is not safe for concurrent use.
+// Cache holds the indexes that one walk over an object has built. It keeps the cost linear: if
+// several items match one key, the walk reaches the lists below that key once for each item. A
+// Cache is not safe for concurrent use.
 type Cache map[*fieldpath.Set]*index
 
 // Matcher finds the path elements for the items of one list. It is immutable.

@@ -67,9 +67,9 @@ func NewLimiter(resource string, maxBytes int) *Limiter {
 // all changes, and report whether that has modified the object. Do counts a revert only if the
 // object was modified. If revert fails, Do records nothing and returns the error.
 //
-// Do returns the latest reverted change of a contested field, or nil if no field of the object is
-// contested. A field stays contested until a revert has lasted for QuietPeriod. For a field in
-// changes that is in backoff, Do therefore keeps the count until QuietPeriod after the backoff.
+// If a field of the object is contested, Do returns that field and the manager who last changed it.
+// Otherwise it returns nil. A field stays contested until a revert has lasted for QuietPeriod. If a
+// field in changes is in backoff, Do keeps its count until QuietPeriod after the backoff has ended.
 func (l *Limiter) Do(logger klog.Logger, object types.UID, desired DesiredState, changes []Change,
 	revert func() (isModified bool, _ error)) (contested *Change, _ error) {
 	h := l.histories.get(object).currentFor(desired)
