@@ -21,6 +21,11 @@ type Object interface {
 // knows the resource too. Otherwise each list fails with the error, and the informer never syncs.
 // Add your own API types to that scheme at the start of main, so that they are checked too.
 //
+// Two rare Go types decode differently than in client-go. If a string looks like a huge Quantity,
+// such as "e1000", the informer first decodes a copy of the object that has "f1000" instead. A type
+// that validates its text must accept both strings. A field of a named empty interface, such as
+// "type value any", gets integers as float64.
+//
 // As in client-go, a cached PartialObjectMetadata does not carry the kind of the object that it
 // describes. An EventRecorder therefore drops Events about it. To record an Event, copy the object
 // and set APIVersion and Kind on the copy.

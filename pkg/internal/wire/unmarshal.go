@@ -36,7 +36,7 @@ func (jsonEncoding) unmarshal(raw []byte, into runtime.Object) error {
 		if err := unmarshalTyped(masked, into); err != nil {
 			return err
 		}
-		reflect.ValueOf(into).Elem().SetZero()
+		reset(into)
 	}
 	return unmarshalTyped(raw, into)
 }
@@ -56,12 +56,25 @@ func unmarshalTyped(raw []byte, into runtime.Object) error {
 	if err == nil {
 		return nil
 	}
-	reflect.ValueOf(into).Elem().SetZero()
+	reset(into)
 	clientGoErr := clientgo.UnmarshalCaseSensitivePreserveInts(raw, into)
 	if clientGoErr == nil || isStructTagError(err) {
 		return clientGoErr
 	}
 	return err // unlike clientGoErr, this error names the invalid field
+}
+
+// reset empties o, so that o can be decoded again. An embedded pointer that is not nil then points
+// to a new, empty value, because the methods of o can depend on that pointer.
+func reset(o runtime.Object) {
+	object := reflect.ValueOf(o).Elem()
+	empty := reflect.New(object.Type()).Elem()
+	for field, value := range object.Fields() {
+		if field.Anonymous && value.Kind() == reflect.Pointer && value.CanSet() && !value.IsNil() {
+			empty.FieldByIndex(field.Index).Set(reflect.New(field.Type.Elem()))
+		}
+	}
+	object.Set(empty)
 }
 
 // isStructTagError reports whether err says that json/v2 could not decode a JSON object into a
