@@ -14,7 +14,8 @@ type Object interface {
 // Type is the constraint for an informer's object type. It is satisfied by a pointer to an API
 // type, such as *corev1.Service. The type does not need to be registered in a scheme. Use
 // *metav1.PartialObjectMetadata to make the API server send only metadata. Use
-// *unstructured.Unstructured for a kind that has no Go type.
+// *unstructured.Unstructured for a kind that has no Go type. A type that embeds Unstructured works
+// only for a custom resource, because the items in a list of a built-in kind have no kind.
 //
 // If the type is registered in client-go's scheme (k8s.io/client-go/kubernetes/scheme), an informer
 // refuses a resource that serves another kind. The constructor returns that error if the scheme
