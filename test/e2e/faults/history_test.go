@@ -56,6 +56,8 @@ func (s *sized) DeepCopyObject() runtime.Object { return &sized{*s.DeepCopy(), s
 // informer, its own faults, and its own load balancer in front of two API servers. At the end,
 // checkHistory compares everything that the writers observed with the API server's history. One
 // writer uses client-go's informer, which must pass the same checks except for read-your-writes.
+// With copies of its config, each writer also writes through another address, and writes objects
+// with the same keys in a second cluster. TestCopiedConfig in test/e2e/informer adds a field selector.
 //
 // The seed determines the random choices, but not how they interleave.
 func TestHistory(t *testing.T) {
@@ -65,6 +67,9 @@ func TestHistory(t *testing.T) {
 	peer, restartPeer, err := f.ControlPlane.AddPeer(t.Context(), nil)
 	f.Must(err)
 	finishHistory := recordHistory(f, resource)
+	second := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+	installKinds(second, 1)
+	f.Must(second.ControlPlane.Apply(t.Context(), fmt.Appendf(nil, "{apiVersion: v1, kind: Namespace, metadata: {name: %s}}", f.Namespace)))
 
 	ctx, cancel := context.WithTimeout(t.Context(), *historyDuration)
 	defer cancel()
@@ -74,12 +79,15 @@ func TestHistory(t *testing.T) {
 		proxy := f.StartProxy(f.ControlPlane.Config())
 		f.Must(proxy.Route(peer, f.ControlPlane.Config()))
 		w := newHistoryWriter(f, of, proxy.Config(), resource)
+		otherAddress, secondCluster := w.clientFor(f.ControlPlane.Config()), w.clientFor(second.ControlPlane.Config())
 		writers = append(writers, w)
 		stream := func(which int) *rand.Rand { return rand.New(rand.NewPCG(*e2e.Seed, uint64(10*n+which))) }
 		running.Go(func() { t.Logf("writer %d had %d faults", n, injectFaults(ctx, proxy, stream(0), 4*time.Second)) })
 		running.Go(func() { w.keepReading(ctx) })
 		running.Go(func() { w.keepWriting(ctx, stream(1)) })
 		running.Go(func() { w.keepWriting(ctx, stream(2)) })
+		running.Go(func() { w.keepWritingThrough(ctx, otherAddress, stream(3)) })
+		running.Go(func() { w.keepWritingThrough(ctx, secondCluster, stream(4)) })
 	}
 	sleep(ctx, *historyDuration/2)
 	f.Check("restart an API server", restartPeer())
@@ -178,6 +186,7 @@ type historyWriter struct {
 	library  library
 	resource schema.GroupVersionResource
 	informer cache.SharedIndexInformer
+	config   *rest.Config // with read-your-writes, unless the library is client-go
 	client   dynamic.ResourceInterface
 
 	mu      sync.Mutex // is held during a read, so that the log has the order in which things happened
@@ -216,9 +225,19 @@ func newHistoryWriter(f *e2e.Fixture, of library, config *rest.Config, resource 
 		f.Must(err)
 		go w.informer.RunWithContext(f.Context())
 	}
-	w.client = dynamic.NewForConfigOrDie(config).Resource(resource).Namespace(f.Namespace)
+	w.config = config
+	w.client = w.clientFor(config)
 	e2e.Await(f, "the informer to sync", func() error { return e2e.Equal(w.informer.HasSynced(), true) })
 	return w
+}
+
+// clientFor returns a client whose config is a copy of w.config, with the address and the credentials of server.
+func (w *historyWriter) clientFor(server *rest.Config) dynamic.ResourceInterface {
+	config := rest.CopyConfig(w.config)
+	config.Host = server.Host
+	config.TLSClientConfig = server.TLSClientConfig
+	config.BearerToken = server.BearerToken
+	return dynamic.NewForConfigOrDie(config).Resource(w.resource).Namespace(w.Namespace)
 }
 
 func (w *historyWriter) logOf(key int) []observation {
@@ -320,6 +339,18 @@ func (w *historyWriter) keepWriting(ctx context.Context, random *rand.Rand) {
 		case status != nil && status.Status().Code == lostResponse && done.how == wrote:
 			done.how = wroteLost
 			w.noteAndRead(key, done)
+		}
+	}
+}
+
+// keepWritingThrough creates and deletes objects with a client for another address. It logs no write, because
+// the informer's read after such a write can meet a fault. Listers must still show only what the own cluster has said.
+func (w *historyWriter) keepWritingThrough(ctx context.Context, client dynamic.ResourceInterface, random *rand.Rand) {
+	for ; ctx.Err() == nil; time.Sleep(time.Duration(random.IntN(1000)) * time.Millisecond) {
+		o := newObject(w.resource, strconv.Itoa(random.IntN(historyKeys)))
+		o.SetLabels(map[string]string{"selected": "true"})
+		if _, err := client.Create(w.Context(), o, metav1.CreateOptions{}); apierrors.IsAlreadyExists(err) {
+			_ = client.Delete(w.Context(), o.GetName(), metav1.DeleteOptions{}) // another writer can be faster
 		}
 	}
 }
