@@ -80,7 +80,18 @@ func TestMergePatchRemovesWhatIsOursAloneAndNotConfigured(t *testing.T) {
 		"list items": {
 			configured: `env: [{name: A}]`, live: `env: [{name: A}, {name: OURS}, {name: SHARED}]`,
 			ours: set(variable("A"), variable("OURS"), variable("SHARED")), theirs: set(variable("SHARED")),
-			want: `env: [{name: A}, {$patch: delete, name: OURS, mountPath: null}]`,
+			want: `env: [{name: A}, {$patch: delete, name: OURS}]`,
+		},
+		"the fields of an item in a replaced list": {
+			configured: `claims: [{name: a}]`, live: `claims: [{name: a, ours: 1, theirs: 1}]`,
+			ours: set(path("claims", fieldpath.KeyByFields("name", "a"), "ours")), theirs: set(),
+			want: `claims: [{name: a, ours: null, theirs: 1}]`,
+		},
+		"the last item of a replaced list, in which another writer has set a field": {
+			live:   `claims: [{name: a, request: b}]`,
+			ours:   set(path("claims", fieldpath.KeyByFields("name", "a"))),
+			theirs: set(path("claims", fieldpath.KeyByFields("name", "a"), "request")),
+			want:   `claims: []`,
 		},
 		"ports that differ only in protocol": {
 			configured: `ports: [{port: 1}]`, live: `ports: [{port: 2, protocol: TCP}, {port: 2, protocol: UDP}]`,
