@@ -29,8 +29,8 @@ type ApplicationRouteSpecApplyConfiguration struct {
 	// exclusive.
 	TLSSecret *string `json:"tlsSecret,omitempty"`
 	// timeout is the maximum duration of a request. Must be between 1ms and 24h, in whole
-	// milliseconds. If not specified, the gateway's default timeout applies. Not all gateways
-	// support timeouts.
+	// milliseconds, such as 1500ms or 1.5s. If not specified, the gateway's default timeout
+	// applies. Not all gateways support timeouts.
 	Timeout *v1.Duration `json:"timeout,omitempty"`
 	// gateway is the Gateway that the route attaches to. Defaults to the Gateway that is specified
 	// by the controller's --default-gateway flag.
