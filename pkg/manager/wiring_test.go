@@ -456,3 +456,27 @@ func TestWatchIdleTimeoutIsForAllInformers(t *testing.T) {
 		}
 	})
 }
+
+func TestOneHangingReconcileOfALeaderFailsNoLivenessCheck(t *testing.T) {
+	for _, flag := range []string{"--leader-elect=true", "--leader-elect=false"} {
+		testapi.RunInBubble(t, flag, func(t *testing.T) {
+			server := testapi.NewServer()
+			server.Put(t, "webapps", webApp("prod", "web"))
+			r := newReplica(t, server, flag)
+			ctx, remove := context.WithCancel(t.Context())
+			hanging := reconcileWebApps(func(context.Context, cache.ObjectName) (controller.Result, error) {
+				<-t.Context().Done()
+				return controller.Result{}, nil
+			})
+			testapi.CheckError(t, "Add", r.Add(ctx, "removed", controller.Options{}, hanging), "")
+			r.start()
+
+			remove()
+			testapi.Advance(2 * time.Minute)
+			r.CheckProbe("after the removal of the controller", "/healthz", "")
+			r.Cancel()
+			testapi.Advance(29 * time.Second)
+			r.CheckProbe("during the shutdown", "/healthz", "")
+		})
+	}
+}
