@@ -153,6 +153,67 @@ func TestFull(t *testing.T) {
 	})
 }
 
+// The claim of this volume does not exist, so the volume is released at once.
+const releasedVolume = `
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: %s}
+spec:
+  capacity: {storage: 1Gi}
+  accessModes: [ReadWriteOnce]
+  persistentVolumeReclaimPolicy: %s
+  hostPath: {path: %q}
+  claimRef: {namespace: default, name: deleted, uid: "1"}
+`
+
+// kube-controller-manager removes the hostPath of a released volume from the machine on which it runs, if the path contains /tmp/.
+func TestFullRefusesAVolumeThatWouldDeleteLocalFiles(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "home/me/tmp/data")
+	must(t, os.MkdirAll(dir, 0o700))
+	cp := controlplane.ForTest(t, controlplane.Config{Full: true})
+	apply := func(name, policy, path string) error {
+		return cp.Apply(t.Context(), fmt.Appendf(nil, releasedVolume, name, policy, path))
+	}
+	must(t, apply("retained", "Retain", dir))
+	must(t, apply("recycled", "Recycle", dir)) // Recycling runs in a pod, which is simulated.
+	must(t, apply("elsewhere", "Delete", "/no-such-directory/data"))
+
+	for _, name := range []string{"new", "retained"} {
+		if err := apply(name, "Delete", dir); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "from your machine") {
+			t.Errorf("the volume %s: got the error %v, want Forbidden with the reason", name, err)
+		}
+	}
+	if _, err := os.Stat(dir); err != nil {
+		t.Errorf("got %v, want the directory to stay", err)
+	}
+}
+
+// The files in Config.CRDs are applied before kube-controller-manager starts.
+func TestFullRefusesSuchAVolumeDuringStart(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"kube-controller-manager", "kwok"} {
+		controlplane.Binary(t, name) // This skips the test if the binary is missing.
+	}
+	file := filepath.Join(t.TempDir(), "volume.yaml")
+	must(t, os.WriteFile(file, fmt.Appendf(nil, releasedVolume, "data", "Delete", t.TempDir()+"/tmp/data"), 0o600))
+
+	cp, err := controlplane.Start(t.Context(), controlplane.Config{Full: true, CRDs: []string{file}})
+
+	if err == nil {
+		cp.Stop()
+	}
+	if !apierrors.IsForbidden(err) {
+		t.Errorf("got the error %v, want Forbidden", err)
+	}
+}
+
+func TestFullStartsWithoutAdmissionPolicies(t *testing.T) {
+	t.Parallel()
+	args := []string{"--disable-admission-plugins=ValidatingAdmissionPolicy"}
+	controlplane.ForTest(t, controlplane.Config{Full: true, ExtraAPIServerArgs: args})
+}
+
 const childDirVariable = "STEADWATCH_TEST_CHILD_DIR"
 
 // startAndDie is the child process of startInKilledProcess.
