@@ -80,3 +80,25 @@ func TestWithoutBinaries(t *testing.T) {
 		t.Errorf("got %v, want errNoBinaries and what to do", err)
 	}
 }
+
+// go test runs each package in its own directory, so most tests would not find such assets, and would be skipped.
+func TestRelativeAssetsAreRefused(t *testing.T) {
+	t.Setenv("KUBEBUILDER_ASSETS", "assets")
+	t.Setenv(versionVariable, "")
+	t.Setenv("XDG_CACHE_HOME", "")
+	t.Setenv("HOME", t.TempDir())
+	withAssets := t.TempDir()
+	for _, name := range minimalBinaries {
+		writeScript(t, withAssets+"/assets", name, "")
+	}
+	for _, dir := range []string{t.TempDir(), withAssets} {
+		t.Chdir(dir)
+
+		_, err := Start(t.Context(), Config{})
+
+		const want = "KUBEBUILDER_ASSETS=assets: want an absolute path"
+		if err == nil || errors.Is(err, errNoBinaries) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got the error %v, want %q, which skips no test", err, want)
+		}
+	}
+}
