@@ -13,7 +13,11 @@ hack/goenv.sh go run ./cmd/controlplane build-for-tests
 
 copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
-git ls-files -z --cached --others --exclude-standard | tar --null --files-from=- --ignore-failed-read -c | tar -x -C "$copy"
+# git also lists a tracked file that was deleted, and tar would fail on it.
+git ls-files -z --cached --others --exclude-standard |
+  while IFS= read -r -d '' file; do
+    if [ -e "$file" ] || [ -L "$file" ]; then printf '%s\0' "$file"; fi
+  done | tar -c -f - --null -T - | tar -x -f - -C "$copy"
 cd "$copy"
 export GOTOOLCHAIN=$toolchain
 go get "k8s.io/api@$version" "k8s.io/apimachinery@$version" "k8s.io/client-go@$version"
@@ -21,5 +25,5 @@ go mod tidy
 
 # Leave out the two controllers. They import pkg/generated, which compiles with only one version of
 # client-go.
-mapfile -t packages < <(go list ./pkg/{internal,informer,canary,controller,process,manager,testing}/... | grep -vE '/(webapp|applicationroute)$')
-hack/goenv.sh go test -tags nextclientgo -count=1 -vet=off -timeout 30m -p 4 -parallel 8 "${packages[@]}" "$@"
+packages=$(go list ./pkg/{internal,informer,canary,controller,process,manager,testing}/... | grep -vE '/(webapp|applicationroute)$')
+hack/goenv.sh go test -tags nextclientgo -count=1 -vet=off -timeout 30m -p 4 -parallel 8 $packages "$@"
