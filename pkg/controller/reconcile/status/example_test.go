@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 
+	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/record"
 
@@ -38,4 +39,19 @@ func Example() {
 	// Stalled True
 	// DependenciesReady True
 	// Warning Paused the rollout is paused
+}
+
+// This example reports one State for an object that has two Deployments.
+func ExampleFromDeployment() {
+	// A controller gets these Deployments from child.Set.Apply.
+	server := &appsv1.Deployment{Status: appsv1.DeploymentStatus{Replicas: 1, UpdatedReplicas: 1, AvailableReplicas: 1}}
+	worker := &appsv1.Deployment{Status: appsv1.DeploymentStatus{Replicas: 1, UpdatedReplicas: 1}}
+
+	state := status.FromDeployment(server)
+	if state.IsReady() {
+		state = status.FromDeployment(worker)
+	}
+
+	fmt.Println(state)
+	// Output: Progressing (RollingOut): 1 of 1 pods are up to date, 0 are available, and 0 are outdated
 }

@@ -324,3 +324,21 @@ func TestSetMakesValidConditionsFromUntrustedText(t *testing.T) {
 		})
 	}
 }
+
+func TestStateTellsWhetherItIsReadyAndWhy(t *testing.T) {
+	for _, test := range []struct {
+		state      status.State
+		wantReady  bool
+		wantReason string
+	}{
+		{status.Ready("Available", "a"), true, "Available"},
+		{status.Progressing("RollingOut", "a"), false, "RollingOut"},
+		{status.Waiting("Ready", "a"), false, "Ready"},
+		{status.Degraded("Paused", "a"), false, "Paused"},
+		{status.State{}, false, ""},
+	} {
+		if isReady, reason := test.state.IsReady(), test.state.Reason(); isReady != test.wantReady || reason != test.wantReason {
+			t.Errorf("%v: got %t and %q, want %t and %q", test.state, isReady, reason, test.wantReady, test.wantReason)
+		}
+	}
+}
