@@ -169,6 +169,28 @@ const (
 		`state: {waiting: {reason: CrashLoopBackOff, message: back-off 5m}}`
 )
 
+// A release repairs crashing pods, but the quota admits only one new pod.
+func TestOnlyTheCauseOfAnUpdatedPodReplacesARejection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newPodFixture(t)
+		old, updated := podWith("web-a", crashed), podWith("web-b", crashed)
+		updated.Labels = map[string]string{appsv1.DefaultDeploymentUniqueLabelKey: "new"}
+		healthy := updated.DeepCopy()
+		healthy.Status = parse[corev1.PodStatus](`conditions: [{type: Ready, status: "True"}]`)
+		f.setPods(nil, old, *healthy)
+		f.setDeployment("web", parse[appsv1.DeploymentStatus](`{
+  observedGeneration: 1, replicas: 2, updatedReplicas: 1, availableReplicas: 1,
+  conditions: [{type: ReplicaFailure, status: "True", reason: FailedCreate, message: exceeded quota}]}`))
+
+		f.pass(time.Minute)
+		f.expectReady("web", "FailedCreate: exceeded quota")
+
+		f.setPods(nil, old, updated)
+		f.pass(time.Minute)
+		f.expectReady("web", "PodNotReady: ")
+	})
+}
+
 func TestCauseIsWrittenOnlyWhenItChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newPodFixture(t)

@@ -52,6 +52,8 @@ type Problem struct {
 	// Failing is true if the pod shows a definite failure, such as a crash. It is false if the pod
 	// might only be slow to start, and for the evictions that [Disruptions] reports.
 	Failing bool
+	// IsOutdated is true if [Problems] has found pods of a later ReplicaSet too.
+	IsOutdated bool
 	// Since is the creation time of the pod. In the results of [Disruptions], it is the time of the
 	// disruption.
 	Since time.Time
@@ -84,6 +86,9 @@ func Problems(ctx context.Context, client rest.Interface, namespace, selector st
 	problems := diagnoseAll(podsOfLatestReplicaSet(pods))
 	if len(problems) == 0 {
 		problems = diagnoseAll(pods)
+		for n := range problems {
+			problems[n].IsOutdated = true
+		}
 	}
 	return problems, nil
 }
