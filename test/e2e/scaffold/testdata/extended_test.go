@@ -29,11 +29,14 @@ func TestExtendedWebsite(t *testing.T) {
 	}
 
 	must(t, cluster.Apply(t.Context(),
-		[]byte("{apiVersion: shop.acme.io/v1, kind: Website, metadata: {name: a}, spec: {image: a, replicas: 2}}")))
+		[]byte("{apiVersion: shop.acme.io/v1, kind: Website, metadata: {name: a}, "+
+			"spec: {image: a, replicas: 2, object: {a: [1]}, any: [b]}}")))
 	process.WaitForReady(websitecontroller.Resource)
 	waitFor("/apis/apps/v1/namespaces/default/deployments/a", `"availableReplicas":2`)
 	waitFor("/api/v1/namespaces/default/services/a", `"port":80`)
 	waitFor(website, `"finalizers":["shop.acme.io/cleanup"]`)
+	waitFor(website, `"object":{"a":[1]}`)
+	waitFor(website, `"any":["b"]`)
 
 	t.Log("A pod with a volume claim runs, because the guide has added static volumes.")
 	must(t, cluster.Apply(t.Context(), []byte(`
