@@ -58,6 +58,9 @@ func TestMinimalSteps(t *testing.T) {
 			{"patch", app + "volumeMounts #/v", `{name: v, mountPath: /v}`}, {"patch", app + "readinessProbe", `{exec: {command: [a]}}`},
 			{"configure", pod + "volumes", ``}, {"configure", app + "readinessProbe", `{tcpSocket: {port: 80}}`},
 		}},
+		"a removed service account leaves the pod template": {"deployments", []step{
+			{"configure", pod + "serviceAccountName", `a`}, reconcile, {"configure", pod + "serviceAccountName", ``},
+		}},
 		"a ConfigMap keeps an empty key named protocol": {"configmaps", []step{
 			{"configure", "data", `{port: "80", protocol: ""}`},
 		}},
