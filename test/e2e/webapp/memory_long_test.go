@@ -216,7 +216,7 @@ func TestManyPathsBelowAForgedKeyFitTheMemoryLimit(t *testing.T) {
 
 			checkPeakRSS(f, limitMiB, func(p *e2e.Process, _ string) {
 				for _, name := range names {
-					awaitCondition(f, name, "False ReconcileError") // the finalizers are duplicates
+					awaitCondition(f, name, "False Invalid") // the finalizers are duplicates
 					f.WaitForResponse("http://"+p.DebugAddress+"/debug/explain?kind=webapp&key="+f.Namespace+"/"+name, "failing for")
 				}
 			})
