@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
@@ -220,8 +221,11 @@ func quotesSecretValue(mistake, message string) bool {
 		strings.Contains(message, "p"+password) || strings.Contains(message, encodedPassword)
 }
 
+// nullLabel matches the description of a mistake that Apply refuses on purpose: a selector has a null label.
+var nullLabel = regexp.MustCompile(`\.(matchLabels|nodeSelector|selector)\.a = null$`)
+
 // Each document differs from a valid manifest in one place. Apply must accept the same documents as kubectl,
-// and store the same objects.
+// except for a null label in a selector, and store the same objects.
 func TestApplyTreatsMistakesInAManifestLikeKubectl(t *testing.T) {
 	control := controlplane.ForTest(t, controlplane.Config{})
 	mustSucceed(t, control.Apply(t.Context(), []byte(widgetCRD)))
@@ -245,6 +249,12 @@ func TestApplyTreatsMistakesInAManifestLikeKubectl(t *testing.T) {
 						mustSucceed(t, err)
 						_, err = f.applyAndCache(valid.Object)
 						mustSucceed(t, err)
+					}
+					if nullLabel.MatchString(name) {
+						if _, err := f.applyAndCache(document); !controller.IsTerminal(err) || len(f.requests) > 0 {
+							t.Errorf("%s: got error %v and the requests %q, want a terminal error and no request", name, err, f.requests)
+						}
+						continue
 					}
 					want, wantErr := twin.applyLikeKubectl(withoutUnset(document))
 					_, hasText, _ := unstructured.NestedFieldNoCopy(document, "stringData", "b")
