@@ -51,7 +51,7 @@ type WebAppSpecApplyConfiguration struct {
 	// the container's first TCP port, or to 8080 if the container declares no TCP port.
 	//
 	// In ports, the targetPort "http" refers to this port, unless a container declares a port with
-	// that name.
+	// that name. If another container declares it, refer to this port by its number.
 	Port *int32 `json:"port,omitempty"`
 	// ports is the list of ports that the Service exposes. Defaults to a single port named "http"
 	// that exposes spec.port.
