@@ -138,6 +138,10 @@ func TestLivenessFailsIfRunOutlastsTheLeadership(t *testing.T) {
 		testapi.Advance(25 * time.Second)
 
 		testapi.CheckError(t, "CheckLiveness", e.runner.CheckLiveness(), formerLeader)
+
+		testapi.Advance(time.Hour)
+		testapi.CheckError(t, "Run, after the reconcile", e.Result(), "")
+		testapi.CheckError(t, "CheckLiveness, after Run has returned", e.runner.CheckLiveness(), "")
 	})
 	// The elector never cancels the context of Run while a credential plugin hangs.
 	testapi.RunInBubble(t, "the elector hangs", func(t *testing.T) {
