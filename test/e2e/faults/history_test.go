@@ -86,8 +86,8 @@ func TestHistory(t *testing.T) {
 		running.Go(func() { w.keepReading(ctx) })
 		running.Go(func() { w.keepWriting(ctx, stream(1)) })
 		running.Go(func() { w.keepWriting(ctx, stream(2)) })
-		running.Go(func() { w.keepWritingThrough(ctx, otherAddress, stream(3)) })
-		running.Go(func() { w.keepWritingThrough(ctx, secondCluster, stream(4)) })
+		running.Go(func() { w.keepWritingThrough(ctx, "the other address", otherAddress, stream(3)) })
+		running.Go(func() { w.keepWritingThrough(ctx, "the second cluster", secondCluster, stream(4)) })
 	}
 	sleep(ctx, *historyDuration/2)
 	f.Check("restart an API server", restartPeer())
@@ -345,13 +345,21 @@ func (w *historyWriter) keepWriting(ctx context.Context, random *rand.Rand) {
 
 // keepWritingThrough creates and deletes objects with a client for another address. It logs no write, because
 // the informer's read after such a write can meet a fault. Listers must still show only what the own cluster has said.
-func (w *historyWriter) keepWritingThrough(ctx context.Context, client dynamic.ResourceInterface, random *rand.Rand) {
+// The test fails if the address accepts no creation, because the client would then have tested nothing.
+func (w *historyWriter) keepWritingThrough(ctx context.Context, address string, client dynamic.ResourceInterface, random *rand.Rand) {
+	var created int
+	var err error
 	for ; ctx.Err() == nil; time.Sleep(time.Duration(random.IntN(1000)) * time.Millisecond) {
 		o := newObject(w.resource, strconv.Itoa(random.IntN(historyKeys)))
 		o.SetLabels(map[string]string{"selected": "true"})
-		if _, err := client.Create(w.Context(), o, metav1.CreateOptions{}); apierrors.IsAlreadyExists(err) {
+		if _, err = client.Create(w.Context(), o, metav1.CreateOptions{}); err == nil {
+			created++
+		} else if apierrors.IsAlreadyExists(err) {
 			_ = client.Delete(w.Context(), o.GetName(), metav1.DeleteOptions{}) // another writer can be faster
 		}
+	}
+	if created == 0 {
+		w.Errorf("%s: got no creation through %s, want some. The last error is: %v", w.library, address, err)
 	}
 }
 
