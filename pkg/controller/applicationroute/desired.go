@@ -65,8 +65,8 @@ func sectionName(route *v1alpha1.ApplicationRoute) gatewayv1.SectionName {
 }
 
 // stayOnGateway modifies the desired HTTPRoute so that it stays attached to the same Gateway as the
-// current HTTPRoute. It is called while the route's ListenerSet is not serving yet, so that adding
-// a tlsSecret to a route does not cause an outage.
+// current HTTPRoute. It is called while the route's ListenerSet is not serving yet, so that the
+// Gateway's listeners keep serving the route, unless the ListenerSet has taken their hostname.
 //
 // It also removes the hostnames that current does not serve, because new hostnames must never be
 // served without TLS. It leaves desired unchanged if no hostname would remain, or if current is not
