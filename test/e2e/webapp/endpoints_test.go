@@ -16,20 +16,23 @@ import (
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
-var ofService = metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=web"}
+// ofService selects the EndpointSlices of a Service.
+func ofService(name string) metav1.ListOptions {
+	return metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=" + name}
+}
 
-// watchEndpoints calls check after each change to the EndpointSlices of the Service web, until the test ends.
+// watchEndpoints calls check after each change to the EndpointSlices of a Service, until the test ends.
 // An error from check fails the test.
-func watchEndpoints(f *e2e.Fixture, check func([]discoveryv1.EndpointSlice) error) {
+func watchEndpoints(f *e2e.Fixture, service string, check func([]discoveryv1.EndpointSlice) error) {
 	f.Helper()
 	client := f.Kube.DiscoveryV1().EndpointSlices(f.Namespace)
-	list, err := client.List(f.Context(), ofService)
+	list, err := client.List(f.Context(), ofService(service))
 	f.Must(err)
 	current := map[string]discoveryv1.EndpointSlice{}
 	for _, slice := range list.Items {
 		current[slice.Name] = slice
 	}
-	fromNowOn := ofService
+	fromNowOn := ofService(service)
 	fromNowOn.ResourceVersion = list.ResourceVersion
 	changes, err := client.Watch(f.Context(), fromNowOn)
 	f.Must(err)
@@ -47,7 +50,7 @@ func watchEndpoints(f *e2e.Fixture, check func([]discoveryv1.EndpointSlice) erro
 			if event.Type == watch.Deleted {
 				delete(current, slice.Name)
 			}
-			f.Check("the endpoints", check(slices.Collect(maps.Values(current))))
+			f.Check("the endpoints of "+service, check(slices.Collect(maps.Values(current))))
 		}
 		if f.Context().Err() == nil {
 			f.Error("got the end of the watch on the endpoints, want it to last as long as the test")
@@ -59,7 +62,7 @@ func watchEndpoints(f *e2e.Fixture, check func([]discoveryv1.EndpointSlice) erro
 func waitForEndpoints(f *e2e.Fixture, want string) {
 	f.Helper()
 	poll.Eventually(f, "the ports of the ready endpoints", func() error {
-		list, err := f.Kube.DiscoveryV1().EndpointSlices(f.Namespace).List(f.Context(), ofService)
+		list, err := f.Kube.DiscoveryV1().EndpointSlices(f.Namespace).List(f.Context(), ofService("web"))
 		f.Must(err)
 		return e2e.Equal(readyPorts(list.Items), want)
 	})

@@ -25,6 +25,9 @@ func TestMovesSurviveTheFailureOfAnyCommand(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := newMove(t, control)
+			// The recipe for moving in has calls that run once for each other Deployment.
+			other := moveOut.with("{name: web}", "{name: other}").with("app: web", "app: other")
+			m.create(other.with("replicas: 2", "replicas: 0").manifest)
 			pods := m.finish(x.from)
 			for call := 1; ; call++ {
 				m.failingCall = call
