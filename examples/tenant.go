@@ -109,6 +109,8 @@ func (c tenantController) provision(ctx context.Context, tenant *api.Tenant) err
 
 // finalize closes the Tenant's billing account and then removes the finalizer. It uses only the
 // metadata, so that a Tenant whose spec cannot be decoded can still be deleted.
+//
+// A deletion with --cascade=orphan keeps only the ResourceQuotas. It closes the account too.
 func (c tenantController) finalize(ctx context.Context, tenant metav1.Object) error {
 	if !slices.Contains(tenant.GetFinalizers(), api.BillingFinalizer) {
 		return nil

@@ -10,7 +10,8 @@
 // ConfigMaps in "fleet". In the target namespace of each other cluster, it needs to list, watch,
 // create, update and delete ConfigMaps.
 //
-// Removing a cluster does not delete the copies in that cluster.
+// Removing a cluster does not delete the copies in that cluster. Deleting the namespace "fleet"
+// can delete them, because it deletes the ConfigMaps while the clusters might still be added.
 package main
 
 import (
