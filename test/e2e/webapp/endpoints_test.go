@@ -58,14 +58,17 @@ func watchEndpoints(f *e2e.Fixture, service string, check func([]discoveryv1.End
 	}()
 }
 
+func listEndpoints(f *e2e.Fixture, service string) []discoveryv1.EndpointSlice {
+	f.Helper()
+	list, err := f.Kube.DiscoveryV1().EndpointSlices(f.Namespace).List(f.Context(), ofService(service))
+	f.Must(err)
+	return list.Items
+}
+
 // waitForEndpoints waits until readyPorts returns want for the Service web.
 func waitForEndpoints(f *e2e.Fixture, want string) {
 	f.Helper()
-	poll.Eventually(f, "the ports of the ready endpoints", func() error {
-		list, err := f.Kube.DiscoveryV1().EndpointSlices(f.Namespace).List(f.Context(), ofService("web"))
-		f.Must(err)
-		return e2e.Equal(readyPorts(list.Items), want)
-	})
+	poll.Eventually(f, "the ports of the ready endpoints", func() error { return e2e.Equal(readyPorts(listEndpoints(f, "web")), want) })
 }
 
 // readyPorts returns the distinct ports at which pods get requests, separated by spaces.
