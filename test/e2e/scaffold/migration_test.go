@@ -15,7 +15,7 @@ func TestMigrationRecipe(t *testing.T) {
 	follow(t, dir, "tutorials/first-operator.md", "## 3. Add a field")
 	applyDiff(t, dir, e2e.CodeBlock(t, page, heading, "diff"))
 	writeFile(t, dir+"/pkg/controller/website/migration.go", e2e.CodeBlock(t, page, heading, "go"))
-	copyTests(t, dir, "migration_test.go", "explain_test.go")
+	copyTests(t, dir, "migration_test.go", "wait_test.go")
 
 	output := e2e.Output(t, e2e.Shell(t, dir, `make test ARGS="-v -vet=off -run TestMigrations"`))
 

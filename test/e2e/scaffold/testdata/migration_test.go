@@ -12,7 +12,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
@@ -21,9 +20,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/testing/faultproxy"
 	"github.com/steadwatch/steadwatch/pkg/testing/poll"
-
-	api "github.com/acme/shop/pkg/apis/shop/v1alpha1"
-	"github.com/acme/shop/pkg/generated/clientset/versioned"
 )
 
 // TestMigrationRecipe copies this test into the project.
@@ -36,12 +32,12 @@ func TestMigrations(t *testing.T) {
 
 	t.Log("The first pods start after the first migration.")
 	f.release("v1")
-	f.waitForCondition("Progressing", "Migrating")
+	waitForCondition(t, cluster, "Progressing", "Migrating", "")
 	if got := deployed(); got != "" {
 		t.Errorf("got pods with %s before the migration, want none", got)
 	}
 	f.endPod("v1", corev1.PodSucceeded)
-	f.waitForCondition("Ready", "Available")
+	waitForCondition(t, cluster, "Ready", "Available", "")
 	must(t, cluster.Apply(ctx, fmt.Appendf(nil, `
 apiVersion: batch/v1
 kind: Job
@@ -49,13 +45,13 @@ metadata:
   name: backup
   labels: {shop.acme.io/website: a}
   ownerReferences: [{apiVersion: shop.acme.io/v1alpha1, kind: Website, name: a, uid: %s, controller: true}]
-spec: {template: {spec: {restartPolicy: Never, containers: [{name: backup, image: backup}]}}}`, f.website().UID)))
+spec: {template: {spec: {restartPolicy: Never, containers: [{name: backup, image: backup}]}}}`, getWebsite(t, cluster).UID)))
 
 	t.Log("A rollback stops a migration that is failing.")
 	f.release("abandoned")
 	f.endPod("abandoned", corev1.PodFailed)
 	f.release("v1")
-	f.waitForCondition("Ready", "Available")
+	waitForCondition(t, cluster, "Ready", "Available", "")
 	f.waitForJobs("backup")
 	f.waitForNoPod("abandoned")
 
@@ -63,15 +59,15 @@ spec: {template: {spec: {restartPolicy: Never, containers: [{name: backup, image
 	f.release("v2")
 	f.endPod("v2", corev1.PodFailed)
 	job := f.endPod("v2", corev1.PodFailed)
-	f.waitForCondition("Degraded", "MigrationFailed")
+	waitForCondition(t, cluster, "Degraded", "MigrationFailed", "")
 	f.waitForNoPod("abandoned") // the Job of v2 has retried by now, and so would the abandoned Job
 	if got := waitForExplanation(t, process, "kubectl delete job "+job+" -n default"); strings.Contains(got, "Give it time") {
 		t.Errorf("got this explanation, want no advice to wait:\n%s", got)
 	}
 	must(t, jobs.Delete(ctx, job, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)}))
-	f.waitForCondition("Progressing", "Migrating")
+	waitForCondition(t, cluster, "Progressing", "Migrating", "")
 	f.endPod("v2", corev1.PodSucceeded)
-	f.waitForCondition("Ready", "Available")
+	waitForCondition(t, cluster, "Ready", "Available", "")
 	f.waitForJobs("backup")
 
 	t.Log("The process ends before it can store the success of v3, and then v4 arrives.")
@@ -83,7 +79,7 @@ spec: {template: {spec: {restartPolicy: Never, containers: [{name: backup, image
 	defer proxy.Close()
 	process = controllertest.StartProcess(t, proxy.Config(), "--leader-election-namespace="+name+"-system")
 	f.release("v3")
-	f.waitForCondition("Progressing", "Migrating")
+	waitForCondition(t, cluster, "Progressing", "Migrating", "")
 	var refused atomic.Int32
 	proxy.Add(faultproxy.Rule{Status: http.StatusServiceUnavailable, Match: func(r *http.Request) bool {
 		return strings.HasSuffix(r.URL.Path, "/websites/a/status") && refused.Add(1) > 0
@@ -98,9 +94,9 @@ spec: {template: {spec: {restartPolicy: Never, containers: [{name: backup, image
 	<-process.Terminate()
 	f.release("v4")
 	controllertest.StartProcess(t, config, "--leader-election-namespace="+name+"-system")
-	f.waitForCondition("Progressing", "Migrating")
+	waitForCondition(t, cluster, "Progressing", "Migrating", "")
 	f.endPod("v4", corev1.PodSucceeded)
-	f.waitForCondition("Ready", "Available")
+	waitForCondition(t, cluster, "Ready", "Available", "")
 
 	f.waitForJobs("backup")
 	poll.Eventually(t, "the images of the Deployment", func() error {
@@ -122,25 +118,6 @@ func (f *migrations) release(image string) {
 	f.Helper()
 	must(f.T, f.cluster.Apply(f.Context(),
 		[]byte("{apiVersion: shop.acme.io/v1alpha1, kind: Website, metadata: {name: a}, spec: {image: "+image+"}}")))
-}
-
-func (f *migrations) website() *api.Website {
-	f.Helper()
-	website, err := versioned.NewForConfigOrDie(f.cluster.Config()).ShopV1alpha1().Websites("default").Get(f.Context(), "a", metav1.GetOptions{})
-	must(f.T, err)
-	return website
-}
-
-func (f *migrations) waitForCondition(conditionType, reason string) {
-	f.Helper()
-	poll.Eventually(f, "the condition "+conditionType, func() error {
-		website := f.website()
-		got := meta.FindStatusCondition(website.Status.Conditions, conditionType)
-		if got == nil || got.ObservedGeneration != website.Generation || got.Status != metav1.ConditionTrue || got.Reason != reason {
-			return fmt.Errorf("got %+v, want it True with the reason %s", website.Status.Conditions, reason)
-		}
-		return nil
-	})
 }
 
 func (f *migrations) waitForJobs(want ...string) {

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
@@ -17,7 +16,6 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 
 	websitecontroller "github.com/acme/shop/pkg/controller/website"
-	"github.com/acme/shop/pkg/generated/clientset/versioned"
 )
 
 // TestTutorial copies this test into the project, after it has added the pod template of children.md.
@@ -42,20 +40,6 @@ func TestWebsiteWithAPodTemplate(t *testing.T) {
 			return nil
 		})
 	}
-	waitForCondition := func(conditionType, reason, message string) {
-		t.Helper()
-		websites := versioned.NewForConfigOrDie(cluster.Config()).ShopV1alpha1().Websites("default")
-		poll.Eventually(t, "the condition "+conditionType, func() error {
-			website, err := websites.Get(ctx, "a", metav1.GetOptions{})
-			must(t, err)
-			got := meta.FindStatusCondition(website.Status.Conditions, conditionType)
-			if got == nil || got.ObservedGeneration != website.Generation || got.Status != metav1.ConditionTrue ||
-				got.Reason != reason || !strings.Contains(got.Message, message) {
-				return fmt.Errorf("got %+v, want it True with the reason %s and %q", website.Status.Conditions, reason, message)
-			}
-			return nil
-		})
-	}
 	setDeadline := func(seconds int) {
 		t.Helper()
 		patch := fmt.Appendf(nil, `{"spec": {"progressDeadlineSeconds": %d}}`, seconds)
@@ -70,9 +54,9 @@ func TestWebsiteWithAPodTemplate(t *testing.T) {
 
 	t.Log("A rollout past its deadline is Degraded.")
 	must(t, apply("{image: starts-in-1h}"))
-	waitForCondition("Progressing", "RollingOut", "")
+	waitForCondition(t, cluster, "Progressing", "RollingOut", "")
 	setDeadline(1)
-	waitForCondition("Degraded", "ProgressDeadlineExceeded", "exceeded its progress deadline")
+	waitForCondition(t, cluster, "Degraded", "ProgressDeadlineExceeded", "exceeded its progress deadline")
 	if got := waitForExplanation(t, process, "exceeded its progress deadline"); strings.Contains(got, "Give it time") {
 		t.Errorf("got this explanation, want no advice to wait:\n%s", got)
 	}
@@ -86,7 +70,7 @@ func TestWebsiteWithAPodTemplate(t *testing.T) {
 		t.Errorf("got the error %v for a duplicate in the template, want an error that names it", err)
 	}
 	must(t, apply("{image: b, env: "+twice+"}"))
-	waitForCondition("Degraded", "Invalid", "TWICE")
+	waitForCondition(t, cluster, "Degraded", "Invalid", "TWICE")
 
 	t.Log("A variable that is both in spec.env and in the template is merged.")
 	expectReady(`{image: b, env: [{name: C, value: spec}, {name: A, value: spec}], `+
