@@ -20,14 +20,14 @@ var podSpecPaths = map[schema.GroupKind][]string{
 }
 
 // alignServiceAccount gives serviceAccountName and the deprecated serviceAccount the same value, if
-// the pod template of desired sets at least one of them. It reports whether it has changed desired.
+// the pod template of desired sets at least one of them.
 //
 // The API server defaults each field from the other. If Apply owned only one field, it could not
 // remove the account, because the API server would restore that field from the other.
-func alignServiceAccount(desired *unstructured.Unstructured) (hasChanged bool) {
+func alignServiceAccount(desired *unstructured.Unstructured) {
 	path, hasTemplate := podSpecPaths[desired.GroupVersionKind().GroupKind()]
 	if !hasTemplate {
-		return false
+		return
 	}
 	// If a value has the wrong type, the API server reports that mistake.
 	value, _, _ := unstructured.NestedFieldNoCopy(desired.Object, path...)
@@ -35,11 +35,10 @@ func alignServiceAccount(desired *unstructured.Unstructured) (hasChanged bool) {
 	name, deprecated := pod["serviceAccountName"], pod["serviceAccount"]
 	switch {
 	case reflect.DeepEqual(name, deprecated):
-		return false
+		return
 	case name == nil, name == "" && deprecated != nil:
 		pod["serviceAccountName"] = deprecated
 	default: // serviceAccountName takes precedence in the API server too
 		pod["serviceAccount"] = name
 	}
-	return true
 }

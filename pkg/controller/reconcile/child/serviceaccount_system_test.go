@@ -1,17 +1,12 @@
 package child_test
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/record"
@@ -144,35 +139,6 @@ func TestServiceAccountStaysIfAnotherWriterHadSetItFirst(t *testing.T) {
 	f.expectAccount("same")
 
 	f.applyTwice(deploymentWithPod, "serviceAccountName: default")
-	f.applyTwice(deploymentWithPod, "")
-	f.expectAccount("")
-}
-
-// An earlier release has sent the configuration as it is, and has stored the hash of that configuration.
-func TestAddingTheDeprecatedFieldIsNoRevert(t *testing.T) {
-	t.Parallel()
-	f, events := newFixture(t, deployments), record.NewFakeRecorder(10)
-	f.set.SetEvents(events)
-	configuration := parse(t, fmt.Sprintf(deploymentWithPod, "serviceAccountName: a"))
-	data, err := json.Marshal(configuration)
-	mustSucceed(t, err)
-	hash := sha256.Sum256(append(data, f.owner.UID...))
-	earlier := &unstructured.Unstructured{Object: configuration}
-	earlier.SetAnnotations(map[string]string{hashAnnotation: hex.EncodeToString(hash[:16])})
-	earlier.SetOwnerReferences([]metav1.OwnerReference{*metav1.NewControllerRef(f.owner, ownerKind)})
-	before, err := f.other.Apply(t.Context(), "x", earlier, metav1.ApplyOptions{FieldManager: fieldManager})
-	mustSucceed(t, err)
-	f.waitForDeploymentController()
-	f.syncCache()
-
-	f.applyTwice(deploymentWithPod, "serviceAccountName: a")
-
-	if len(events.Events) > 0 {
-		t.Errorf("got the Event %q, want none", <-events.Events)
-	}
-	if diff := cmp.Diff(before.Object["spec"], f.live().Object["spec"]); diff != "" {
-		t.Errorf("the spec has changed (-before +after):\n%s", diff)
-	}
 	f.applyTwice(deploymentWithPod, "")
 	f.expectAccount("")
 }
