@@ -1,12 +1,10 @@
 {{- /*
-The generated CRDs, with the value commonLabels and one more annotation. The annotation keeps them on uninstall,
-because deleting a CRD deletes all of its objects, and the applications with them. They are not in Helm's own directory
-crds/, which Helm never upgrades.
+The generated CRDs, with the value commonLabels. They are not in Helm's own directory crds/, which Helm never upgrades.
+Every copy of the CRDs has the annotation helm.sh/resource-policy, because Helm looks for it on the live object.
 */}}
 {{- if .Values.crds.enabled }}
 {{- range $path, $_ := .Files.Glob "generated/crd/*.yaml" }}
 {{- $crd := $.Files.Get $path | fromYaml }}
-{{- $_ := set $crd.metadata.annotations "helm.sh/resource-policy" "keep" }}
 {{- with $.Values.commonLabels }}
   {{- $_ := set $crd.metadata "labels" . }}
 {{- end }}

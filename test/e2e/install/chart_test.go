@@ -24,8 +24,7 @@ import (
 
 const chart = "../../../manifests/chart"
 
-// comparableObjects parses manifests, without the two intended differences between the chart and kustomize: Helm
-// creates the namespace itself, and needs an annotation to keep the CRDs.
+// comparableObjects parses manifests, without the Namespace, which Helm creates itself.
 func comparableObjects(t *testing.T, manifests []byte) map[string]any {
 	t.Helper()
 	objects := map[string]any{}
@@ -37,7 +36,6 @@ func comparableObjects(t *testing.T, manifests []byte) map[string]any {
 		if o.Object == nil || o.GetKind() == "Namespace" {
 			continue
 		}
-		unstructured.RemoveNestedField(o.Object, "metadata", "annotations", "helm.sh/resource-policy")
 		key := o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
 		if objects[key] != nil {
 			t.Errorf("got %s twice, want it once", key)
@@ -276,6 +274,52 @@ func TestChartLifecycle(t *testing.T) {
 	expectUntouched("the uninstall")
 
 	helm("install", "steadwatch", chart) // adopts the CRDs that were kept
+}
+
+// Helm deletes an object that has left the release, unless the live object has the annotation helm.sh/resource-policy.
+// In each case, kubectl has written the live CRDs.
+func TestHelmKeepsTheCRDsOfKubectl(t *testing.T) {
+	t.Parallel()
+	const (
+		upgrade = "helm upgrade --install steadwatch manifests/chart --namespace=steadwatch-system --create-namespace "
+		// These CRDs differ from the chart's CRDs, so a takeover fails with a conflict.
+		applyOtherCRDs = "sed 's/name: Age/name: Other/' manifests/crd/*.yaml | kubectl apply -f -\n"
+		withoutCRDs    = upgrade + "--set=crds.enabled=false"
+	)
+	for name, test := range map[string]struct{ install, conflicting, last string }{
+		"a failed takeover is rolled back": {
+			install:     applyOtherCRDs + withoutCRDs,
+			conflicting: upgrade + "--take-ownership --set=crds.enabled=true",
+			last:        "helm rollback steadwatch 1 --namespace=steadwatch-system",
+		},
+		"a failed takeover is repeated without the CRDs": {
+			install:     applyOtherCRDs,
+			conflicting: upgrade + "--take-ownership",
+			last:        withoutCRDs + " --take-ownership",
+		},
+		"kubectl has replaced the CRDs of Helm": {install: upgrade + "\nkubectl replace -f manifests/crd/", last: withoutCRDs},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
+			runScript(f, test.install)
+			poll.Eventually(t, "WebApps to be served", func() error {
+				_, err := f.WebApps.List(t.Context(), metav1.ListOptions{})
+				return err
+			})
+			f.CreateApp()
+			if test.conflicting != "" {
+				output, _ := shellCommand(f, test.conflicting).CombinedOutput()
+				f.Must(e2e.Contains(string(output), "conflict with"))
+			}
+
+			runScript(f, test.last)
+
+			deletions := runScript(f, "kubectl get -f manifests/crd/ -o jsonpath={..metadata.deletionTimestamp}")
+			f.Check("the deletionTimestamps of the CRDs", e2e.Equal(deletions, ""))
+			f.Check("the WebApp's deletionTimestamp", e2e.Equal(f.GetApp().DeletionTimestamp, nil))
+		})
+	}
 }
 
 // The runbooks refer to one Helm command in docs/guides/install.md, and name values to add to it. This
