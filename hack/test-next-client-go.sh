@@ -21,6 +21,8 @@ git ls-files -z --cached --others --exclude-standard |
 cd "$copy"
 export GOTOOLCHAIN=$toolchain
 go get "k8s.io/api@$version" "k8s.io/apimachinery@$version" "k8s.io/client-go@$version"
+# This test reads client-go's schema, so it needs client-go's major version of structured-merge-diff.
+perl -pi -e 's{/v6/(schema|typed)"}{/v7/$1"}' pkg/controller/reconcile/child/listkeys_test.go
 go mod tidy
 
 # Leave out the two controllers. They import pkg/generated, which compiles with only one version of

@@ -1,6 +1,7 @@
 package child_test
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	"k8s.io/client-go/applyconfigurations"
 	"k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 	"sigs.k8s.io/structured-merge-diff/v6/schema"
 	"sigs.k8s.io/structured-merge-diff/v6/typed"
 
@@ -69,6 +71,19 @@ func keyedLists(types *schema.Schema, ref schema.TypeRef, path string, embed fun
 	return lists
 }
 
+// fieldsOf returns the fields of value. It converts them through JSON, because client-go can have a newer major version of
+// structured-merge-diff than package exclusive. hack/test-next-client-go.sh changes the imports of schema and typed to that version.
+func fieldsOf(t *testing.T, value *typed.TypedValue) *fieldpath.Set {
+	t.Helper()
+	original, err := value.ToFieldSet()
+	mustSucceed(t, err)
+	data, err := original.ToJSON()
+	mustSucceed(t, err)
+	converted := fieldpath.NewSet()
+	mustSucceed(t, converted.FromJSON(bytes.NewReader(data)))
+	return converted
+}
+
 // The lists come from client-go's schema, so this test fails if a new release adds a list that package exclusive does not know.
 // It is not in that package, which must not import client-go.
 func TestMergePatchKnowsEveryKeyedList(t *testing.T) {
@@ -93,10 +108,8 @@ func TestMergePatchKnowsEveryKeyedList(t *testing.T) {
 			paths = append(paths, kind.Kind+list.path)
 			for _, key := range list.keys {
 				kept, dropped, theirs, added := list.item(key, 1), list.item(key, 2), list.item(key, 3), list.item(key, 4)
-				ourFields, err := toTyped(list.object([]any{kept, dropped})).ToFieldSet()
-				mustSucceed(t, err)
-				theirFields, err := toTyped(list.object([]any{theirs})).ToFieldSet()
-				mustSucceed(t, err)
+				ourFields := fieldsOf(t, toTyped(list.object([]any{kept, dropped})))
+				theirFields := fieldsOf(t, toTyped(list.object([]any{theirs})))
 				live := list.object([]any{kept, dropped, theirs})
 
 				patch := exclusive.MergePatch(list.object([]any{kept, added}), live, ourFields, theirFields)
