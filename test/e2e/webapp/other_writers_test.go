@@ -61,7 +61,7 @@ func TestServiceIsTakenOverOnceItHasAnOwnerReference(t *testing.T) {
 			f.Must(err)
 			f.CreateApp()
 			message := f.WaitForCondition("Degraded", "True AlreadyExists")
-			f.Check("the message", e2e.Contains(message, "move-a-deployment.md#move-a-running-deployment-in"))
+			f.Check("the message", e2e.Contains(message, "Choose another name", "move-a-deployment.md"))
 
 			running.OwnerReferences = []metav1.OwnerReference{{
 				APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: "WebApp", Name: "web", UID: f.GetApp().UID, Controller: new(true),
