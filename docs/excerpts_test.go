@@ -10,7 +10,7 @@ import (
 )
 
 // Every block of Go in these pages must be quoted from the examples, which are compiled and tested.
-// TestTutorial checks the blocks in first-operator.md, and TestMigrationRecipe runs the file in children.md.
+// TestTutorial checks the blocks in first-operator.md.
 func TestExcerptsMatchTheExamples(t *testing.T) {
 	sources := read(t, "../examples/*.go") + read(t, "../examples/*/main.go") + read(t, "../examples/*/sweep_test.go") +
 		read(t, "../examples/billing/*.go") + read(t, "../pkg/controller/reconcile/child/recipes_system_test.go") +
@@ -26,8 +26,7 @@ func TestExcerptsMatchTheExamples(t *testing.T) {
 			t.Errorf("%s: got no block of Go, want at least one", page)
 		}
 		for _, block := range blocks {
-			isMigrationRecipe := page == "guides/children.md" && strings.Contains(block[1], "const migrationLabel")
-			if !isMigrationRecipe && !strings.Contains(sources, block[1]) {
+			if !strings.Contains(sources, block[1]) {
 				t.Errorf("%s: no file in examples/ has these lines; copy them again:%s", page, block[1])
 			}
 		}
