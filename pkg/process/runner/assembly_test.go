@@ -277,6 +277,25 @@ func TestCorrectAssemblyIsReady(t *testing.T) {
 	}
 }
 
+func TestReadinessFollowsTheScopeOfThePrimaryInformer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAssembly(t)
+		factory := shared.NewFactory(a.config, shared.FactoryOptions{})
+		apps := shared.Namespaced[*v1alpha1.WebApp](factory.NewScope(a.endingSoon()), webApps, shared.Options{})
+		a.setUp(apps)
+		a.controller.Primary = apps
+		r, err := New(factory.NewScope(t.Context()), a.queue, a.controller, Options{})
+		must(t, err)
+		a.startFactory(factory)
+		a.runAtOnce(r)
+		testapi.CheckError(t, "CheckReadiness", r.CheckReadiness(), "")
+
+		testapi.Advance(10 * time.Second)
+
+		testapi.CheckError(t, "CheckReadiness, after the end of that scope", r.CheckReadiness(), "the informers have stopped")
+	})
+}
+
 // The probe arrives after the election, but before the call to Run. The confirmation of the cache never ends.
 func TestProbeAtTheMomentOfTheElectionPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

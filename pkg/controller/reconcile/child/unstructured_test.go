@@ -47,6 +47,9 @@ func TestNullThatIsNoLabelOfASelectorIsAccepted(t *testing.T) {
 	for resource, manifest := range map[string]string{
 		"persistentvolumeclaims": `{apiVersion: v1, kind: PersistentVolumeClaim, spec: {accessModes: [ReadWriteOnce],
 			resources: {requests: {storage: 1Gi}}, selector: {matchLabels: {team: ""}, matchExpressions: }}}`,
+		"podtemplates": `{apiVersion: v1, kind: PodTemplate, template: {spec: {containers: [{name: a, image: a}],
+			volumes: [{name: a, ephemeral: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOnce],
+			resources: {requests: {storage: 1Gi}}, selector: {matchLabels: , matchExpressions: [{key: team, operator: Exists}]}}}}}]}}}`,
 		"services":   `{apiVersion: v1, kind: Service, metadata: {labels: {team: }}, spec: {selector: , ports: [{port: 80}]}}`,
 		"configmaps": `{apiVersion: v1, kind: ConfigMap, data: {selector: , matchLabels: }}`,
 	} {
