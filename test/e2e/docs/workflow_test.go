@@ -3,7 +3,6 @@ package docs
 import (
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -28,24 +27,21 @@ func TestNightlyWorkflowRunsTheInstallationOfTheDocs(t *testing.T) {
 func TestReleaseWorkflowRefusesThePlaceholderDomain(t *testing.T) {
 	t.Parallel()
 	var workflow struct {
-		Jobs map[string]struct {
-			Needs []string
-			Steps []struct{ Run string }
-		}
+		Jobs map[string]struct{ Steps []struct{ Run string } }
 	}
 	if err := yaml.Unmarshal([]byte(e2e.ReadFile(t, "../../../.github/workflows/release.yaml")), &workflow); err != nil {
 		t.Fatal(err)
 	}
-	if needs := workflow.Jobs["release"].Needs; !slices.Contains(needs, "domain") {
-		t.Fatalf("the job release needs %q, want domain among them", needs)
+	check := workflow.Jobs["release"].Steps[1].Run // it follows the checkout, so that nothing is pushed before it
+	if !strings.Contains(check, "CONTRIBUTING.md") {
+		t.Fatalf("the second step of the job release runs %q, want the check of CONTRIBUTING.md", check)
 	}
-	steps := workflow.Jobs["domain"].Steps
 	isRefused := func(page string) bool {
 		dir := t.TempDir()
 		if err := os.WriteFile(dir+"/CONTRIBUTING.md", []byte(page), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return e2e.Shell(t, dir, steps[len(steps)-1].Run).Run() != nil
+		return e2e.Shell(t, dir, check).Run() != nil
 	}
 
 	const placeholderGroup = "platform.tejo" + ".dev" // in two parts, so that hack/rename.sh does not replace it
