@@ -7,7 +7,6 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/steadwatch/steadwatch/pkg/apis"
@@ -43,12 +42,11 @@ func (s *Set[T]) setNamespace(child, owner metav1.Object) error {
 // is set. It returns a terminal error if the garbage collector or the informer would miss the
 // child.
 func (s *Set[T]) setOwner(child, owner metav1.Object) error {
-	if u, ok := owner.(*unstructured.Unstructured); ok && u.GetKind() != s.owner.kind.Kind {
-		return controller.TerminalError(fmt.Errorf("the owner %s is not a %s: pass the kind %s to child.NewOwner",
-			owner.GetName(), s.owner.kind.Kind, u.GetKind()))
+	if err := s.owner.check(owner); err != nil {
+		return err
 	}
 	child.SetOwnerReferences(append(child.GetOwnerReferences(), *metav1.NewControllerRef(owner, s.owner.kind)))
-	recordGeneration(child, owner)
+	child.SetAnnotations(labels.Merge(child.GetAnnotations(), s.ownerAnnotations(owner)))
 	if shard := shardOf(owner); shard != "" {
 		child.SetLabels(labels.Merge(child.GetLabels(), labels.Set{apis.ShardLabel: shard}))
 	}

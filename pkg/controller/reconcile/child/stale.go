@@ -33,11 +33,11 @@ var errOwnerDeleted = controller.TerminalError(errors.New("the owner is being de
 // write for a newer version of owner. Apply and Prune call CheckOwner. Call it yourself before you
 // write to a child in any other way.
 //
-// CheckOwner reads the owner from the API server only if child was applied for a later generation
+// CheckOwner reads the owner from the API server only if child was written for a later generation
 // of owner, or if child and owner are in different shards. Otherwise it returns nil without sending
 // a request.
 func (s *Set[T]) CheckOwner(ctx context.Context, owner metav1.Object, child T) error {
-	applied, isLater := s.laterGeneration(owner, child)
+	written, isLater := s.laterGeneration(owner, child)
 	if !isLater && shardOf(child) == shardOf(owner) {
 		return nil
 	}
@@ -46,14 +46,14 @@ func (s *Set[T]) CheckOwner(ctx context.Context, owner metav1.Object, child T) e
 	// generation of the owner that no longer exists.
 	confirmed, err := s.confirmOwner(ctx, owner)
 	if err == nil && !confirmed && isLater {
-		return fmt.Errorf("%w: it has generation %d, but %v %s was applied for generation %d",
-			ErrOwnerStale, owner.GetGeneration(), s.resource, child.GetName(), applied)
+		return fmt.Errorf("%w: it has generation %d, but %v %s was written for generation %d",
+			ErrOwnerStale, owner.GetGeneration(), s.resource, child.GetName(), written)
 	}
 	return err
 }
 
-// laterGeneration returns the generation that owner had when this Set last applied child, if that
-// is later than the generation of owner. found is false if child was applied for an owner with a
+// laterGeneration returns the generation that owner had when this Set last wrote child, if that
+// is later than the generation of owner. found is false if child was written for an owner with a
 // different UID. This happens after a restore from a backup, and the old owner's generation must
 // not block writes to the child.
 func (s *Set[T]) laterGeneration(owner metav1.Object, child T) (_ int64, found bool) {
@@ -62,8 +62,8 @@ func (s *Set[T]) laterGeneration(owner metav1.Object, child T) (_ int64, found b
 	if !isForOwner || err != nil || generation <= owner.GetGeneration() {
 		return 0, false
 	}
-	_, found = s.generationEntry(child, metav1.ManagedFieldsOperationApply)
-	return generation, found
+	// Ignore an annotation that another writer has edited. Without managedFields, that is unknown.
+	return generation, len(child.GetManagedFields()) == 0 || s.hasWritten(child, generationKeys)
 }
 
 // confirmOwner reads owner from the API server, and returns ErrOwnerStale if the live owner is
