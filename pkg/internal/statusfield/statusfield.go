@@ -23,6 +23,9 @@ func Conditions(o metav1.Object) []metav1.Condition {
 	}
 }
 
+// HasConditionsField reports whether the status of o has a field for conditions, even an empty one.
+func HasConditionsField(o metav1.Object) bool { return get(o, "Conditions", "conditions") != nil }
+
 // convertConditions converts conditions of any type through their JSON form. It returns as much as
 // it can convert.
 func convertConditions(field any) (conditions []metav1.Condition) {
@@ -38,8 +41,10 @@ func convertConditions(field any) (conditions []metav1.Condition) {
 
 // ObservedGeneration returns status.observedGeneration, or 0 if it is not set.
 func ObservedGeneration(o metav1.Object) int64 {
-	observed, _ := get(o, "ObservedGeneration", "observedGeneration").(int64)
-	return observed
+	if field := reflect.ValueOf(get(o, "ObservedGeneration", "observedGeneration")); field.CanInt() {
+		return field.Int()
+	}
+	return 0
 }
 
 // OldestObservedGeneration returns the older of status.observedGeneration and the
@@ -63,16 +68,15 @@ func IsOutdated(o metav1.Object) bool {
 	return observed != 0 && observed < o.GetGeneration()
 }
 
-// SetObservedGeneration copies the generation of o to its status, unless its Go type has no such
-// field.
-func SetObservedGeneration(o metav1.Object) {
+// SetObservedGeneration sets status.observedGeneration, unless the Go type of o has no such field.
+func SetObservedGeneration(o metav1.Object, generation int64) {
 	if u, ok := o.(*unstructured.Unstructured); ok {
 		// This fails only if the status is not a map. The API server reports that mistake.
-		_ = unstructured.SetNestedField(u.Object, o.GetGeneration(), "status", "observedGeneration")
+		_ = unstructured.SetNestedField(u.Object, generation, "status", "observedGeneration")
 	} else if field := typedField(o, "ObservedGeneration"); field.CanInt() {
-		field.SetInt(o.GetGeneration())
+		field.SetInt(generation)
 	} else if field.IsValid() && field.Type() == reflect.TypeFor[*int64]() {
-		field.Set(reflect.ValueOf(new(o.GetGeneration())))
+		field.Set(reflect.ValueOf(&generation))
 	}
 }
 

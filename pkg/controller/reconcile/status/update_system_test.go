@@ -2,6 +2,7 @@ package status_test
 
 import (
 	"errors"
+	"os"
 	"strings"
 	"testing"
 
@@ -10,9 +11,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/gentype"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
@@ -20,6 +24,12 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
+
+var plane = controlplane.Shared{Config: controlplane.Config{
+	ExtraAPIServerArgs: []string{"--enable-admission-plugins=OwnerReferencesPermissionEnforcement"},
+}}
+
+func TestMain(m *testing.M) { os.Exit(plane.Main(m)) }
 
 // widgetCRD has the status subresource only in version v1.
 const widgetCRD = `
@@ -44,7 +54,7 @@ spec:
 `
 
 func TestUpdateNamesMistakes(t *testing.T) {
-	control, ctx := controlplane.ForTest(t, controlplane.Config{}), t.Context()
+	control, ctx := plane.ForTest(t), t.Context()
 	if err := control.Apply(ctx, []byte(widgetCRD)); err != nil {
 		t.Fatal(err)
 	}
@@ -91,8 +101,13 @@ func TestUpdateNamesMistakes(t *testing.T) {
 	}
 }
 
+// slimNode is a Go type for Nodes that client-go does not know.
+type slimNode corev1.Node
+
+func (n *slimNode) DeepCopyObject() runtime.Object { return (*slimNode)((*corev1.Node)(n).DeepCopy()) }
+
 func TestBuiltInKindsAreRefused(t *testing.T) {
-	control := controlplane.ForTest(t, controlplane.Config{})
+	control := plane.ForTest(t)
 	ctx := t.Context()
 	events := &record.FakeRecorder{}
 	err := control.Apply(ctx, []byte(`
@@ -119,9 +134,13 @@ func TestBuiltInKindsAreRefused(t *testing.T) {
 	node, deployment, untyped := get()
 	trimmed, undecodable := &corev1.Node{ObjectMeta: informer.Identity(node)}, &informer.UndecodableError{}
 	undecodable.ObjectMeta = deployment.ObjectMeta
+	slim := &slimNode{ObjectMeta: informer.Identity(node)}
+	slimNodes := gentype.NewClient("nodes", kube.CoreV1().RESTClient(), scheme.ParameterCodec, "", func() *slimNode { return &slimNode{} })
 
 	for name, err := range map[string]error{
 		"a trimmed Node": status.Update(ctx, nodes, events, trimmed, func(n *corev1.Node) { n.Status.NodeInfo.BootID = "1" }),
+		"a slim Node":    status.Update(ctx, slimNodes, events, slim, func(n *slimNode) { n.Status.NodeInfo.BootID = "1" }),
+		"a cleanup":      status.ReportUndecodableCleanup(ctx, resource.GroupResource(), deployments, events, undecodable, errConflict),
 		"a Deployment":   status.Update(ctx, deployments, events, deployment, func(*appsv1.Deployment) {}),
 		"unstructured":   status.Update(ctx, untypedDeployments, events, untyped, func(*unstructured.Unstructured) {}),
 		"undecodable":    status.ReportUndecodable(ctx, resource.GroupResource(), deployments, events, undecodable),
