@@ -238,6 +238,8 @@ func TestFromErrorIsDegradedOnlyIfAUserMustAct(t *testing.T) {
 		"quota exceeded":              {forbidden("exceeded quota: q"), status.Degraded, "Forbidden"},
 		"quota of the same release":   {forbidden("status unknown for quota: q"), status.Progressing, "ReconcileError"},
 		"RoleBinding not created yet": {forbidden(`x is forbidden: User "c" cannot`), status.Waiting, "PermissionDenied"},
+		"API server just started":     {forbidden("not yet ready to handle request"), status.Waiting, "PermissionDenied"},
+		"CRD of the owner is new":     {forbidden("cannot find RESTMapping for APIVersion a/v1"), status.Progressing, "ReconcileError"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			want := test.wantState(test.wantReason, test.err.Error())
