@@ -39,6 +39,7 @@ func (s *sweep) sweepUpgrade(ctx context.Context) error {
 		return errors.Join(plane.Err(), fmt.Errorf("upgrade: %w", err))
 	}
 	s.runs = append(s.runs, res)
+	s.withoutFaults = append(s.withoutFaults, res)
 	return plane.Err()
 }
 
@@ -68,6 +69,7 @@ func (s *sweep) sweepFaults(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	s.withoutFaults = append(s.withoutFaults, runs...)
 	for _, res := range runs {
 		if res.hasUnmetWant {
 			return res.findingsError(fmt.Sprintf("step %d does not work even without faults", res.lastStep+1))

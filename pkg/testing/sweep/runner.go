@@ -28,7 +28,12 @@ type runner struct {
 func (r *runner) execute(ctx context.Context, f fault, body func(*checker) error) (*result, error) {
 	res := &result{fault: f, observations: map[int]compare.Observation{}}
 	c := &checker{run: newRun(ctx, r.scenario, r.ignore, r.cluster, f), result: res, baseline: r.baseline}
-	err := c.prepareAndRun(func() error { return body(c) })
+	err := c.prepareAndRun(func() error {
+		if c.baseline == nil {
+			res.unmatchedGone = c.goneEntries()
+		}
+		return body(c)
+	})
 	res.wasInjected = c.injector.is(injected)
 	err = recordAsFinding(res, cmp.Or(context.Cause(c.ctx), err))
 	c.fail(nil)

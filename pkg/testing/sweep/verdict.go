@@ -13,6 +13,8 @@ type sweepResults struct {
 	ignore   compare.IgnoreList
 	baseline *baseline // nil if the runs with faults were skipped
 	runs     []*result // the last attempt of each run
+	// withoutFaults holds the upgrade run and the baseline runs.
+	withoutFaults []*result
 	// nondeterministic holds the attempts that differed from the baseline before their fault was
 	// injected.
 	nondeterministic []*result
