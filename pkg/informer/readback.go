@@ -18,9 +18,10 @@ const readBackTimeout = time.Second
 // readBack reads an object from the API server after a write that might have changed it, and waits
 // up to readBackTimeout for the result. If mustSucceed is set, the read is retried in the
 // background, and Get returns an error until the read succeeds. Otherwise readBack tries only once.
-func (i *Informer) readBack(ctx context.Context, key cache.ObjectName, mustSucceed bool) {
+// It reports whether it has tried to read the object without success.
+func (i *Informer) readBack(ctx context.Context, key cache.ObjectName, mustSucceed bool) (hasFailed bool) {
 	if key.Name == "" || !i.HasStarted() || i.hasStopped() {
-		return
+		return false
 	}
 	if !errors.Is(ctx.Err(), context.Canceled) {
 		ctx = context.WithoutCancel(ctx) // the write may have used up the deadline
@@ -28,13 +29,14 @@ func (i *Informer) readBack(ctx context.Context, key cache.ObjectName, mustSucce
 	ctx, cancel := context.WithTimeout(ctx, readBackTimeout)
 	defer cancel()
 	if !mustSucceed {
-		// If this read also fails, listers see the write when the watch delivers it.
-		_, _ = i.readLive(ctx, key)
-		return
+		_, err := i.readLive(ctx, key)
+		return err != nil
 	}
 	select {
 	case <-i.uncertain.Add(key.String()):
+		return false
 	case <-ctx.Done():
+		return true
 	}
 }
 

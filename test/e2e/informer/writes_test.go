@@ -138,7 +138,6 @@ func TestEvictionCountsAsDelete(t *testing.T) {
 				}
 				return next.RoundTrip(r)
 			}), shared.FactoryOptions{Namespaces: []string{f.Namespace}})
-			podResource := corev1.SchemeGroupVersion.WithResource("pods")
 			pods := shared.Namespaced[*corev1.Pod](factory.NewScope(f.Context()), podResource, shared.Options{})
 			factory.Start(ctx)
 			f.Must(pods.Scope().WaitForCacheSync(ctx))
