@@ -74,9 +74,12 @@ func (q *Queue) EnqueueByIndex(referrers cache.Indexer, index string) EventHandl
 // list and resyncs. For an update, it calls keys for both the old and the new object.
 //
 // The keys function must not block. If it panics, an informer from pkg/informer reports the object
-// and continues with the next event. An event is never retried, so if a lister's Get returns an
-// error other than NotFound, return the key anyway. If the List method of a shared.Informer returns
-// an error, still use the objects that it returns.
+// and continues with the next event. If it panics for only one version in an update, the keys of
+// the other version are still enqueued.
+//
+// An event is never retried, so if a lister's Get returns an error other than NotFound, return the
+// key anyway. If the List method of a shared.Informer returns an error, still use the objects that
+// it returns.
 func (q *Queue) EnqueueMapped(keys func(metav1.Object) []cache.ObjectName) EventHandler {
 	return EventHandler{queue: q, priority: PriorityNormal, keys: keys}
 }

@@ -307,6 +307,26 @@ func TestEnqueueKeepsTheUpdateThatFixesAPanickingObject(t *testing.T) {
 	}
 }
 
+func TestEnqueueKeepsTheFormerDependentOfAnObjectThatStartsToPanic(t *testing.T) {
+	q := newQueue(t, Options{})
+	handler := q.EnqueueMapped(func(o metav1.Object) []cache.ObjectName {
+		if len(o.GetFinalizers()) > 0 {
+			panic("a bug in the mapping function")
+		}
+		return []cache.ObjectName{{Name: "former"}}
+	})
+	defer func() {
+		if recover() == nil {
+			t.Error("got no panic, want one for the informer to report")
+		}
+		if got, want := enqueued(q), "former Normal"; got != want {
+			t.Errorf("enqueued %q, want %q", got, want)
+		}
+	}()
+
+	sendUpdate(handler, func(o *metav1.ObjectMeta) { o.Finalizers = []string{"new"} })
+}
+
 func TestRunRejectsAnUnknownIndex(t *testing.T) {
 	q := newQueue(t, Options{})
 	indexer := cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{"secret": cache.MetaNamespaceIndexFunc})
