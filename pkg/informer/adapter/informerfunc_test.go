@@ -3,6 +3,7 @@ package adapter
 import (
 	"context"
 	"net"
+	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -10,7 +11,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/sharding"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/kubernetes/scheme"
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
@@ -97,5 +101,35 @@ func TestClusterBelowAPathIsAnotherCluster(t *testing.T) {
 		if _, isOurs := i.(*informer.Informer); isOurs != (c.configured == c.cached) {
 			t.Errorf("%+v: got a %T, want our informer only for the same cluster", c, i)
 		}
+	}
+}
+
+func TestEveryAdapterRefusesAnInvalidSetup(t *testing.T) {
+	badShard := sharding.NewSelector(sharding.ShardRangeRequirement{Key: "object.spec.typo", Start: "0x0", End: "0x8"})
+	for want, c := range map[string]struct {
+		caFile  string
+		options CacheOptions
+	}{
+		"IdleTimeout":   {options: CacheOptions{IdleTimeout: -1}},
+		"ShardSelector": {options: CacheOptions{ShardSelector: badShard}},
+		"missing.crt":   {caFile: filepath.Join(t.TempDir(), "missing.crt")},
+	} {
+		config := &rest.Config{Host: "https://example.invalid", Dial: refuseConnection}
+		config.CAFile = c.caFile
+		o := informer.Options{IdleTimeout: c.options.IdleTimeout, ShardSelector: c.options.ShardSelector}
+
+		func() {
+			defer func() {
+				err, _ := recover().(error)
+				testapi.CheckError(t, "the panic of NewInformerFunc", err, want)
+			}()
+			NewInformerFunc(config, c.options)
+		}()
+		_, err := NewDynamicFactory(config, o)
+		testapi.CheckError(t, "NewDynamicFactory", err, want)
+		_, err = NewMetadataFactory(config, o)
+		testapi.CheckError(t, "NewMetadataFactory", err, want)
+		factory := informers.NewSharedInformerFactory(fake.NewSimpleClientset(), 0)
+		testapi.CheckError(t, "Register", Register(factory, config, &corev1.Pod{}, corev1.SchemeGroupVersion.WithResource("pods"), o), want)
 	}
 }
