@@ -9,11 +9,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/internal/fakeread"
 	"github.com/steadwatch/steadwatch/pkg/internal/wire"
 )
 
-// ErrNotStarted is returned by [Informer.Refresh] if the informer has not started, for example in a
-// unit test.
+// ErrNotStarted is returned by [Informer.Refresh] if the informer has not started. A reconcile
+// that runs in a controllertest.Fixture does not get it.
 var ErrNotStarted = errors.New("the informer has not started")
 
 // Refresh reads the current version of o from the API server and returns it. o is an object that a
@@ -31,7 +32,7 @@ func (i *Informer) Refresh(ctx context.Context, o metav1.Object) (metav1.Object,
 		return nil, fmt.Errorf("refresh %v %v: namespace %q is not watched", i, key, key.Namespace)
 	case i.hasStopped():
 		return nil, i.readError()
-	case !i.HasStarted():
+	case !i.HasStarted() && fakeread.FromContext(ctx) == nil:
 		return nil, ErrNotStarted
 	}
 	live, err := i.readLive(ctx, key)
@@ -53,6 +54,10 @@ func (i *Informer) Refresh(ctx context.Context, o metav1.Object) (metav1.Object,
 // readLive reads the object with the given key from the API server, and makes the result visible to
 // listers. It returns nil if the object does not exist or does not match the informer's selectors.
 func (i *Informer) readLive(ctx context.Context, key cache.ObjectName) (live Object, _ error) {
+	if read := fakeread.FromContext(ctx); read != nil && !i.HasStarted() {
+		err := read(i, key)
+		return i.assumed.Get(key.String()), err
+	}
 	version, err := i.source.client.ListOne(ctx, key, func(raw wire.Raw) {
 		if o, ok := i.source.decoder.decodeItem(raw); ok && cache.MetaObjectToName(o) == key {
 			live = i.source.decoder.transform(o, raw)

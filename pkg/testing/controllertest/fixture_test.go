@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/apis"
@@ -85,5 +87,54 @@ func TestEachReconcileOfTheFixtureKnowsOnlyItsOwnFailedWrites(t *testing.T) {
 		if got, _ := f.Reconcile(t.Context(), cache.ObjectName{}); got.Reason != "false true" {
 			t.Errorf("got a failure before and after the write: %s, want false true", got.Reason)
 		}
+	}
+}
+
+var nodeResource = corev1.SchemeGroupVersion.WithResource("nodes")
+
+func newNode(uid types.UID, version string) *corev1.Node {
+	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", UID: uid, ResourceVersion: version}}
+}
+
+// newRefreshingFixture returns a Fixture whose reconciles report the versions that Get, Refresh and a second Get return.
+func newRefreshingFixture(t *testing.T) *Fixture {
+	f := NewFixture(t, func(scope *shared.Scope, _ *controller.Queue) (manager.Controller, error) {
+		nodes := shared.ClusterWide[*corev1.Node](scope, nodeResource, shared.Options{})
+		return manager.Controller{Reconcile: func(ctx context.Context, key cache.ObjectName) (controller.Result, error) {
+			before, _ := nodes.Get(key)
+			live, err := nodes.Refresh(ctx, before)
+			if err != nil {
+				return controller.Result{}, err
+			}
+			after, err := nodes.Get(key)
+			return controller.Result{Reason: before.ResourceVersion + live.ResourceVersion + after.ResourceVersion}, err
+		}}, nil
+	})
+	f.AddToCache(nodeResource, newNode("u", "1"))
+	return f
+}
+
+func wantVersions(t *testing.T, f *Fixture, want string) {
+	t.Helper()
+	if got, err := f.Reconcile(t.Context(), cache.ObjectName{Name: "a"}); got.Reason != want || err != nil {
+		t.Errorf("got the versions %q and the error %v, want %q", got.Reason, err, want)
+	}
+}
+
+func TestRefreshReturnsTheCachedObject(t *testing.T) {
+	wantVersions(t, newRefreshingFixture(t), "111")
+}
+
+func TestRefreshFindsTheLiveObject(t *testing.T) {
+	f := newRefreshingFixture(t)
+	f.SetLive(nodeResource, newNode("u", "2"))
+	wantVersions(t, f, "122")
+
+	f.AddToCache(nodeResource, newNode("u", "3"))
+	wantVersions(t, f, "333")
+
+	f.SetLive(nodeResource, newNode("recreated", "4"))
+	if _, err := f.Reconcile(t.Context(), cache.ObjectName{Name: "a"}); !apierrors.IsNotFound(err) {
+		t.Errorf("got the error %v, want NotFound", err)
 	}
 }
