@@ -25,10 +25,11 @@ func (x indexer) GetByKey(key string) (any, bool, error) {
 	if err != nil {
 		return nil, false, err
 	}
+	startErr := x.group.readError() // before the read, because the informer can start in between
 	item, found, err := i.GetIndexer().GetByKey(key)
 	// Check the group's error too. If the group stopped before it was started, the informer itself
 	// reports no error.
-	return item, found, cmp.Or(x.group.err(), err)
+	return item, found, cmp.Or(x.group.err(), startErr, err)
 }
 
 func (x indexer) Get(o any) (any, bool, error) {
