@@ -30,7 +30,7 @@ func TestReportNamesEachGoneThatNeverMatched(t *testing.T) {
 		{Delete: spec(""), Gone: strings.Join([]string{
 			"{apiVersion: v1, kind: ConfigMap, data: {v: a}}",
 			"{apiVersion: v1, kind: ConfigMap, metadata: {name: spec}}",
-			"{apiVersion: v1, kind: Secret, metadata: {name: cpoy}}",
+			"{apiVersion: v1, kind: Secret, metadata: {name: copies}}",
 			"{apiVersion: v1, kind: ConfigMap, metadata: {name: copy}}",
 			"{apiVersion: v1, kind: Secret, metadata: {labels: {a: b}}}",
 			"{apiVersion: v1, kind: Service}",
@@ -39,7 +39,7 @@ func TestReportNamesEachGoneThatNeverMatched(t *testing.T) {
 
 	report, err := sweepRuns(t, sweep.Scenario{Controller: controller, Steps: steps}, "^step1-restart$")
 
-	got := expect(t, report, err, "0 of 1 runs have findings", "Secret/cpoy (step 2, entry 3)", "ConfigMap/copy (step 2, entry 4)",
+	got := expect(t, report, err, "0 of 1 runs have findings", "Secret/copies (step 2, entry 3)", "ConfigMap/copy (step 2, entry 4)",
 		"(step 2, entry 5)", "(step 2, entry 6)")
 	if count := strings.Count(got, "an entry of gone that never matched"); count != 4 || err != nil {
 		t.Errorf("got %d entries and the error %v, want 4 and no error", count, err)
