@@ -5,5 +5,8 @@
 // stay equal. The control plane has no controllers, so that a run depends only on its seed. Most
 // runs also confront the Set with objects of other users, which must stay unchanged.
 //
-//	go test -C test ./e2e/child -run Random -seed 1000 -seeds 100 -v
+//	go test -C test ./e2e/child -run RandomSteps -seed 1000 -seeds 100 -v
+//
+// The files ownership_*.go compare what Sets adopt and prune in random histories with a model of the
+// ownership rule.
 package child
