@@ -37,7 +37,7 @@ func TestCRDsAdmitOnlyWhatDecodes(t *testing.T) {
 		object runtime.Object
 		known  []string
 	}{
-		{webAppCRD, &platform.WebApp{}, []string{"spec.drainTimeout"}},
+		{webAppCRD, &platform.WebApp{}, []string{"spec.drainTimeout", "spec.service.sessionAffinityConfig"}},
 		{routeCRD, &networking.ApplicationRoute{}, []string{"spec.timeout"}},
 	} {
 		crd := readCRD(t, test.file)

@@ -12,7 +12,12 @@ import (
 // ServiceApplyConfiguration represents a declarative configuration of the Service type for use
 // with apply.
 //
-// Service specifies the type, labels and annotations of a WebApp's Service.
+// Service specifies a WebApp's Service. Apart from labels and annotations, each field has the name,
+// the meaning and the default of a field in a Service's spec (see "kubectl explain service.spec").
+//
+// Kubernetes does not let clusterIP, the first of ipFamilies, loadBalancerClass or
+// healthCheckNodePort change in an existing Service. The Ready condition reports such an edit, and
+// the Service stays as it is. Revert the edit, or delete the Service to have it created again.
 type ServiceApplyConfiguration struct {
 	// type determines how the Service is exposed. Valid values are ClusterIP, NodePort and
 	// LoadBalancer. Defaults to ClusterIP.
@@ -21,6 +26,50 @@ type ServiceApplyConfiguration struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// annotations are additional annotations to set on the Service.
 	Annotations map[string]string `json:"annotations,omitempty"`
+	// clusterIP is the address of the Service within the cluster, or None for a headless Service.
+	// If not specified, an address is allocated.
+	ClusterIP *string `json:"clusterIP,omitempty"`
+	// ipFamilies lists the IP families of the Service, with the primary family first. Valid values
+	// are IPv4 and IPv6. The default depends on the cluster and on ipFamilyPolicy.
+	IPFamilies []v1.IPFamily `json:"ipFamilies,omitempty"`
+	// ipFamilyPolicy determines whether the Service has one IP family or two. Valid values are
+	// SingleStack, PreferDualStack and RequireDualStack. Defaults to SingleStack.
+	IPFamilyPolicy *v1.IPFamilyPolicy `json:"ipFamilyPolicy,omitempty"`
+	// externalTrafficPolicy determines which pods receive the traffic that arrives at a node from
+	// outside the cluster. Local uses only the pods on that node, and preserves the client's
+	// address. It requires the type NodePort or LoadBalancer. Defaults to Cluster.
+	ExternalTrafficPolicy *v1.ServiceExternalTrafficPolicy `json:"externalTrafficPolicy,omitempty"`
+	// internalTrafficPolicy determines which pods receive the traffic from within the cluster.
+	// Local uses only the pods on the client's node. Defaults to Cluster.
+	InternalTrafficPolicy *v1.ServiceInternalTrafficPolicy `json:"internalTrafficPolicy,omitempty"`
+	// trafficDistribution expresses a preference for pods that are close to the client. Valid
+	// values are PreferSameZone, its older name PreferClose, and PreferSameNode. Kubernetes 1.33
+	// accepts only PreferClose by default.
+	TrafficDistribution *string `json:"trafficDistribution,omitempty"`
+	// sessionAffinity sends all connections of a client to the same pod if it is ClientIP. Defaults
+	// to None.
+	SessionAffinity *v1.ServiceAffinity `json:"sessionAffinity,omitempty"`
+	// sessionAffinityConfig sets how long the affinity lasts. It is ignored unless sessionAffinity
+	// is ClientIP.
+	SessionAffinityConfig *v1.SessionAffinityConfig `json:"sessionAffinityConfig,omitempty"`
+	// publishNotReadyAddresses makes the Service send traffic also to pods that are not ready.
+	PublishNotReadyAddresses *bool `json:"publishNotReadyAddresses,omitempty"`
+	// loadBalancerSourceRanges lists the CIDRs of the clients that the load balancer admits, if the
+	// cloud provider supports this. It requires the type LoadBalancer. Defaults to all clients.
+	LoadBalancerSourceRanges []string `json:"loadBalancerSourceRanges,omitempty"`
+	// loadBalancerClass selects the implementation of the load balancer. It requires the type
+	// LoadBalancer. Defaults to the cloud provider's implementation.
+	LoadBalancerClass *string `json:"loadBalancerClass,omitempty"`
+	// loadBalancerIP requests an address for the load balancer, if the cloud provider supports
+	// this. Kubernetes recommends the provider's annotation instead.
+	LoadBalancerIP *string `json:"loadBalancerIP,omitempty"`
+	// allocateLoadBalancerNodePorts determines whether a node port is allocated for each port that
+	// specifies none. It requires the type LoadBalancer. Defaults to true.
+	AllocateLoadBalancerNodePorts *bool `json:"allocateLoadBalancerNodePorts,omitempty"`
+	// healthCheckNodePort is the port on which each node tells the load balancer whether it has a
+	// ready pod. It requires the type LoadBalancer and the externalTrafficPolicy Local. If not
+	// specified, a port is allocated.
+	HealthCheckNodePort *int32 `json:"healthCheckNodePort,omitempty"`
 }
 
 // ServiceApplyConfiguration constructs a declarative configuration of the Service type for use with
@@ -62,5 +111,121 @@ func (b *ServiceApplyConfiguration) WithAnnotations(entries map[string]string) *
 	for k, v := range entries {
 		b.Annotations[k] = v
 	}
+	return b
+}
+
+// WithClusterIP sets the ClusterIP field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ClusterIP field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithClusterIP(value string) *ServiceApplyConfiguration {
+	b.ClusterIP = &value
+	return b
+}
+
+// WithIPFamilies adds the given value to the IPFamilies field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the IPFamilies field.
+func (b *ServiceApplyConfiguration) WithIPFamilies(values ...v1.IPFamily) *ServiceApplyConfiguration {
+	for i := range values {
+		b.IPFamilies = append(b.IPFamilies, values[i])
+	}
+	return b
+}
+
+// WithIPFamilyPolicy sets the IPFamilyPolicy field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the IPFamilyPolicy field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithIPFamilyPolicy(value v1.IPFamilyPolicy) *ServiceApplyConfiguration {
+	b.IPFamilyPolicy = &value
+	return b
+}
+
+// WithExternalTrafficPolicy sets the ExternalTrafficPolicy field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ExternalTrafficPolicy field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithExternalTrafficPolicy(value v1.ServiceExternalTrafficPolicy) *ServiceApplyConfiguration {
+	b.ExternalTrafficPolicy = &value
+	return b
+}
+
+// WithInternalTrafficPolicy sets the InternalTrafficPolicy field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the InternalTrafficPolicy field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithInternalTrafficPolicy(value v1.ServiceInternalTrafficPolicy) *ServiceApplyConfiguration {
+	b.InternalTrafficPolicy = &value
+	return b
+}
+
+// WithTrafficDistribution sets the TrafficDistribution field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the TrafficDistribution field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithTrafficDistribution(value string) *ServiceApplyConfiguration {
+	b.TrafficDistribution = &value
+	return b
+}
+
+// WithSessionAffinity sets the SessionAffinity field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the SessionAffinity field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithSessionAffinity(value v1.ServiceAffinity) *ServiceApplyConfiguration {
+	b.SessionAffinity = &value
+	return b
+}
+
+// WithSessionAffinityConfig sets the SessionAffinityConfig field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the SessionAffinityConfig field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithSessionAffinityConfig(value v1.SessionAffinityConfig) *ServiceApplyConfiguration {
+	b.SessionAffinityConfig = &value
+	return b
+}
+
+// WithPublishNotReadyAddresses sets the PublishNotReadyAddresses field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the PublishNotReadyAddresses field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithPublishNotReadyAddresses(value bool) *ServiceApplyConfiguration {
+	b.PublishNotReadyAddresses = &value
+	return b
+}
+
+// WithLoadBalancerSourceRanges adds the given value to the LoadBalancerSourceRanges field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the LoadBalancerSourceRanges field.
+func (b *ServiceApplyConfiguration) WithLoadBalancerSourceRanges(values ...string) *ServiceApplyConfiguration {
+	for i := range values {
+		b.LoadBalancerSourceRanges = append(b.LoadBalancerSourceRanges, values[i])
+	}
+	return b
+}
+
+// WithLoadBalancerClass sets the LoadBalancerClass field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the LoadBalancerClass field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithLoadBalancerClass(value string) *ServiceApplyConfiguration {
+	b.LoadBalancerClass = &value
+	return b
+}
+
+// WithLoadBalancerIP sets the LoadBalancerIP field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the LoadBalancerIP field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithLoadBalancerIP(value string) *ServiceApplyConfiguration {
+	b.LoadBalancerIP = &value
+	return b
+}
+
+// WithAllocateLoadBalancerNodePorts sets the AllocateLoadBalancerNodePorts field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the AllocateLoadBalancerNodePorts field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithAllocateLoadBalancerNodePorts(value bool) *ServiceApplyConfiguration {
+	b.AllocateLoadBalancerNodePorts = &value
+	return b
+}
+
+// WithHealthCheckNodePort sets the HealthCheckNodePort field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the HealthCheckNodePort field is set to the value of the last call.
+func (b *ServiceApplyConfiguration) WithHealthCheckNodePort(value int32) *ServiceApplyConfiguration {
+	b.HealthCheckNodePort = &value
 	return b
 }
