@@ -37,6 +37,17 @@ func (o *Ownership) OurPart(path []string) (part any, found bool, _ error) {
 	return filter.keepAt(fieldpath.FieldNameElement(name), value), true, nil
 }
 
+// LacksOurValue reports whether a part of the value at path is ours, although the object has no
+// such value. That happens if the object was trimmed. path is written as for OurPart.
+func (o *Ownership) LacksOurValue(path []string) bool {
+	ours, err := o.Ours()
+	if err != nil || !hasField(subtree(ours, path[:len(path)-1]), path[len(path)-1]) {
+		return false
+	}
+	_, found := valueAt(o.object, path)
+	return !found
+}
+
 // valueFilter selects our part of one map or list. The paths in both sets are relative to that map
 // or list.
 type valueFilter struct {
