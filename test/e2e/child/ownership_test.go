@@ -141,6 +141,8 @@ func (h *history) write() {
 		h.checkRefusal(v, call.caller, err)
 	case v == creates:
 		h.children[name] = &modelChild{controller: call.modelOwner, writes: []modelWrite{call}}
+	case v == takesOver && !isWritten && len(c.writes) == 0 && o.cache == "stripped":
+		// Without managedFields, Create cannot tell a person's object from a child whose annotations a Transform has dropped.
 	case v != manages || isWritten:
 		c.controller, c.writes = call.modelOwner, append(c.writes, call)
 	}

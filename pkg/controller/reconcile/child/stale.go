@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -52,7 +53,7 @@ func (s *Set[T]) CheckOwner(ctx context.Context, owner metav1.Object, child T) e
 	return err
 }
 
-// laterGeneration returns the generation that owner had when this Set last wrote child, if that
+// laterGeneration returns the generation that owner had when a Set last wrote child, if that
 // is later than the generation of owner. found is false if child was written for an owner with a
 // different UID. This happens after a restore from a backup, and the old owner's generation must
 // not block writes to the child.
@@ -62,8 +63,11 @@ func (s *Set[T]) laterGeneration(owner metav1.Object, child T) (_ int64, found b
 	if !isForOwner || err != nil || generation <= owner.GetGeneration() {
 		return 0, false
 	}
-	// Ignore an annotation that another writer has edited. Without managedFields, that is unknown.
-	return generation, len(child.GetManagedFields()) == 0 || s.hasWritten(child, generationKeys)
+	// Any field manager counts, because two controllers of one owner can write the same child.
+	entries := child.GetManagedFields()
+	return generation, len(entries) == 0 || slices.ContainsFunc(entries, func(entry metav1.ManagedFieldsEntry) bool {
+		return hasKeys(entry, generationKeys)
+	})
 }
 
 // confirmOwner reads owner from the API server, and returns ErrOwnerStale if the live owner is
