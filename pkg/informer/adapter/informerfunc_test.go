@@ -133,3 +133,9 @@ func TestEveryAdapterRefusesAnInvalidSetup(t *testing.T) {
 		testapi.CheckError(t, "Register", Register(factory, config, &corev1.Pod{}, corev1.SchemeGroupVersion.WithResource("pods"), o), want)
 	}
 }
+
+func TestNewInformerFuncAcceptsTheEmptyConfigOfAUnitTest(t *testing.T) {
+	if NewInformerFunc(&rest.Config{}, CacheOptions{}) == nil {
+		t.Error("got no function, want one")
+	}
+}
