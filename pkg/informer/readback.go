@@ -30,7 +30,8 @@ func (i *Informer) readBack(ctx context.Context, key cache.ObjectName, mustSucce
 	defer cancel()
 	if !mustSucceed {
 		_, err := i.readLive(ctx, key)
-		return err != nil
+		// NotFound means that the API server does not serve the resource, so no retry would help.
+		return err != nil && !apierrors.IsNotFound(err)
 	}
 	select {
 	case <-i.uncertain.Add(key.String()):
