@@ -130,6 +130,7 @@ func (x indexer) write(o any, write func(cache.Indexer, any) error) error {
 	if err != nil {
 		return err
 	}
+	x.group.factory.isFilledByHand.Store(true)
 	return write(i.GetIndexer(), o)
 }
 
@@ -140,6 +141,7 @@ func (x indexer) Bookmark(version string) {
 }
 
 func (x indexer) Replace(items []any, version string) error {
+	x.group.factory.isFilledByHand.Store(true)
 	err := x.group.validationErr
 	for _, i := range x.group.informers {
 		isElsewhere := func(o any) bool {
