@@ -10,8 +10,8 @@
 // might have been stored under an older schema. The informers in pkg/informer skip and report the
 // object. The informers in client-go fail to list the whole resource.
 //
-// This is an alpha API, so it can change incompatibly. Condition types and reasons are part of the
-// API. Condition messages are not part of the API.
+// Condition types and reasons are part of the API, and condition messages are not. See "What stays
+// compatible" in CONTRIBUTING.md.
 //
 // +k8s:deepcopy-gen=package
 // +kubebuilder:object:generate=true
