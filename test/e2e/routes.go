@@ -203,7 +203,7 @@ func CreateGateway(t testing.TB, control *controlplane.ControlPlane, name string
 {apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass, metadata: {name: %s}, spec: {controllerName: example.com/gateway}}
 ---
 {apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: %[1]s, namespace: gateways},
- spec: {gatewayClassName: %[1]s, listeners: [{name: http, port: 80, protocol: HTTP}]}}`, name))
+ spec: {gatewayClassName: %[1]s, listeners: [{name: http, port: 80, protocol: HTTP, allowedRoutes: {namespaces: {from: All}}}]}}`, name))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,6 +33,14 @@ func trimSecret(o informer.Object) {
 	o.GetObjectKind().SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Secret"))
 }
 
+// trimNamespace is like trimSecret, but keeps the labels, which listeners select by.
+func trimNamespace(o informer.Object) {
+	labels := o.GetLabels()
+	trimMetadata(o)
+	o.SetLabels(labels)
+	o.GetObjectKind().SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Namespace"))
+}
+
 // childTrimmer provides the informer transform that drops unneeded fields from HTTPRoutes and
 // ListenerSets before they are cached.
 type childTrimmer struct {
@@ -56,15 +64,15 @@ func (t childTrimmer) trimChild(o informer.Object) {
 }
 
 // trimGateway drops the fields of a Gateway that the controller does not read. It keeps the class
-// name, the conditions, and the listener fields that canAttach needs.
+// name, the conditions, and the listener fields that checkListeners needs.
 func trimGateway(o informer.Object) {
 	trimMetadata(o)
 	gateway := o.(*gatewayv1.Gateway)
 	spec := gatewayv1.GatewaySpec{GatewayClassName: gateway.Spec.GatewayClassName}
 	for _, l := range gateway.Spec.Listeners {
-		kept := gatewayv1.Listener{Name: l.Name, Hostname: l.Hostname, Protocol: l.Protocol}
-		if allowed := l.AllowedRoutes; allowed != nil && allowed.Namespaces != nil {
-			kept.AllowedRoutes = &gatewayv1.AllowedRoutes{Namespaces: &gatewayv1.RouteNamespaces{From: allowed.Namespaces.From}}
+		kept := gatewayv1.Listener{Name: l.Name, Hostname: l.Hostname, Port: l.Port, Protocol: l.Protocol, AllowedRoutes: l.AllowedRoutes}
+		if l.TLS != nil {
+			kept.TLS = &gatewayv1.ListenerTLSConfig{CertificateRefs: l.TLS.CertificateRefs}
 		}
 		spec.Listeners = append(spec.Listeners, kept)
 	}
