@@ -263,6 +263,7 @@ func dropFinalizerBeforeDeployment(r *http.Request, next http.RoundTripper) (*ht
 	if err != nil {
 		return nil, err
 	}
+	request.Header.Set("Authorization", r.Header.Get("Authorization"))
 	deployment, err := next.RoundTrip(request)
 	if err != nil {
 		return nil, err
