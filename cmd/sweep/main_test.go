@@ -72,7 +72,7 @@ func TestInvalidScenario(t *testing.T) {
 		controller + steps + "upgrade: {afterStep: 1}":                                "upgrade.previous.command: missing",
 		controller + steps + "upgrade: {previous: {command: ['true']}}":               "upgrade.afterStep is 0",
 		controller + steps + "upgrade: {previous: {command: ['true']}, crds: [none]}": "upgrade.crds: ",
-		controller + "steps: [{apply: none.yaml}]":                                    "step 1: open ",
+		controller + "steps: [{apply: none.yaml}]":                                    "step 1: apply: open ",
 		controller + "steps: [{want: " + configMap + "}]":                             "step 1: no object",
 		controller + "steps: [{apply: {kind: A}}]":                                    "step 1: apply: document 1 is not an object",
 		controller + "steps: [{apply: {apiVersion: v1, kind: A}}]":                    "no metadata.name",

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/text/encoding/unicode"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -89,6 +90,27 @@ func write(t *testing.T, objects typedcorev1.ConfigMapInterface, name string) {
 }
 
 // TestRestore restarts the shared control plane, so it must not run in parallel with other tests.
+func TestApplyReadsWhatKubectlReads(t *testing.T) {
+	t.Parallel()
+	cp := plane.ForTest(t)
+	namespace := cp.Namespace(t)
+	object := func(name string) string {
+		return fmt.Sprintf(`{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": %q, "namespace": %q}}`, name, namespace)
+	}
+	inUTF16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(object("a") + "\r\n---\r\n" + object("b"))
+	must(t, err)
+
+	must(t, cp.Apply(t.Context(), []byte(inUTF16)))
+	must(t, cp.Apply(t.Context(), []byte("\ufeff"+object("c")+object("d"))))
+	must(t, cp.Apply(t.Context(), []byte("{apiVersion: v1, kind: List, items: ["+object("e")+","+object("f")+"]}")))
+
+	list, err := configMaps(cp.Config(), namespace).List(t.Context(), metav1.ListOptions{})
+	must(t, err)
+	if len(list.Items) != 6 {
+		t.Errorf("got %d ConfigMaps, want 6", len(list.Items))
+	}
+}
+
 func TestRestore(t *testing.T) {
 	cp := plane.ForTest(t)
 	objects := configMaps(cp.Config(), cp.Namespace(t))

@@ -65,9 +65,9 @@ import (
 //
 // A Go field that the CRD lacks is a finding too, because the API server would prune it.
 //
-// The file is YAML or JSON, and it can contain other documents. CheckCRD uses the CRD whose kind
-// matches the Kind of object. If Kind is unset, it defaults to the name of the Go type. CheckCRD
-// reads only Kind and APIVersion from object.
+// The file is any manifest that kubectl reads, and it can contain other objects. CheckCRD uses the
+// CRD whose kind matches the Kind of object. If Kind is unset, it defaults to the name of the Go
+// type. CheckCRD reads only Kind and APIVersion from object.
 //
 // If APIVersion is set, only that version is checked, and the CRD must serve it. Otherwise all
 // served versions are checked, because an object that is written in one version can be read in

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/text/encoding/unicode"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -423,6 +424,22 @@ func TestCheckCRD(t *testing.T) {
 		CheckCRD(r, test.file, test.object, test.known...)
 		if !slices.EqualFunc(r.errors, test.want, strings.Contains) {
 			t.Errorf("%s: got the failures %q, want %q", name, r.errors, test.want)
+		}
+	}
+}
+
+func TestCheckCRDReadsWhatKubectlReads(t *testing.T) {
+	const other = "{apiVersion: v1, kind: Service}"
+	crd := crdOf("Widget", "None", version("v1", parse(t, `value: {type: number}`)))
+	inUTF16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(other + "\n---\n" + crd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	inList := "apiVersion: v1\nkind: List\nitems:\n- " + other + "\n-" + strings.ReplaceAll(crd, "\n", "\n  ")
+	for name, manifest := range map[string]string{"UTF-16": inUTF16, "a list": inList} {
+		findings, _, err := check(write(t, manifest), &widget[int32]{TypeMeta: metav1.TypeMeta{Kind: "Widget"}})
+		if err != nil || len(findings) != 1 {
+			t.Errorf("%s: got %v and the error %v, want one finding", name, findings, err)
 		}
 	}
 }
