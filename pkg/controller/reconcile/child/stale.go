@@ -75,7 +75,7 @@ func (s *Set[T]) laterGeneration(owner metav1.Object, child T) (_ int64, found b
 // generation. The read also updates the listers of the owner's informer.
 //
 // confirmed is true if the API server showed that owner is up to date. If the owner's informer has
-// not started, as in a unit test, confirmOwner sends no request and returns false and a nil error.
+// not started, as in a unit test, confirmOwner sends no request and confirmed is false.
 func (s *Set[T]) confirmOwner(ctx context.Context, owner metav1.Object) (confirmed bool, _ error) {
 	live, err := s.owner.refresh(ctx, owner)
 	if undecodable, ok := errors.AsType[*informer.UndecodableError](err); ok {
@@ -101,5 +101,10 @@ func (s *Set[T]) confirmOwner(ctx context.Context, owner metav1.Object) (confirm
 		return false, fmt.Errorf("%w: it has generation %d, but the API server has generation %d",
 			ErrOwnerStale, owner.GetGeneration(), live.GetGeneration())
 	}
-	return true, nil
+	return haveStarted(s.owner.informers), nil
+}
+
+// haveStarted returns false in a unit test, which fills the caches by hand.
+func haveStarted(informers []*informer.Informer) bool {
+	return slices.ContainsFunc(informers, (*informer.Informer).HasStarted)
 }
