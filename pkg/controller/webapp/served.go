@@ -2,6 +2,7 @@ package webapp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -52,6 +53,10 @@ func (c *Controller) checkPorts(ctx context.Context, app *v1alpha1.WebApp, ports
 	if err != nil {
 		return status.State{}, err
 	}
+	if len(pods) == 0 {
+		// The Deployment's status can miss a short dip, so retry instead of waiting for its event.
+		return status.State{}, errors.New("check the ports: the Deployment is available, but none of its pods is ready")
+	}
 	state := undeclaredPortState(ports, pods)
 	c.portChecks.set(key, version, state)
 	return state, nil
@@ -98,9 +103,6 @@ func shadowingPorts(pod corev1.PodSpec) (kept corev1.PodSpec) {
 // undeclaredPortState returns the State to report unless each of the ready pods declares each named
 // target.
 func undeclaredPortState(ports resolvedPorts, pods []corev1.Pod) status.State {
-	if len(pods) == 0 {
-		return status.Progressing(reasonPodsUnavailable, "the Deployment is available, but none of its pods is ready")
-	}
 	for _, pod := range pods {
 		containers := runningContainers(pod.Spec)
 		for _, port := range ports.service {

@@ -16,7 +16,6 @@ func TestEveryReadyPodMustDeclareTheTarget(t *testing.T) {
 		"all pods":               {`[` + injected + `, ` + injected + `]`, ""},
 		"only some pods":         {`[` + injected + `, {spec: {containers: [{name: app}]}}]`, reasonPortNotDeclared},
 		"only an init container": {`[{spec: {containers: [{name: app}], initContainers: [` + mesh + `}]}}]`, reasonPortNotDeclared},
-		"no ready pod":           {`[]`, reasonPodsUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := undeclaredPortState(ports, parse[[]corev1.Pod](test.pods)); got.Reason() != test.wantReason {
