@@ -148,13 +148,16 @@ func TestReadyMeansThatEveryHostnameIsServed(t *testing.T) {
 			health.set(&l)
 			gateway.Spec.Listeners = append(gateway.Spec.Listeners, l)
 			if health.name != "" {
-				gateway.Status.Listeners = append(gateway.Status.Listeners, gatewayv1.ListenerStatus{Name: l.Name, Conditions: conditions(health.name)})
+				gateway.Status.Listeners = append(gateway.Status.Listeners,
+					gatewayv1.ListenerStatus{Name: l.Name, Conditions: conditions(health.name)})
 			}
-			allows := namespaces.serves && kinds.serves && protocol != "TLS" && slices.Contains([]string{"", name}, route.Spec.Gateway.SectionName)
+			allows := namespaces.serves && kinds.serves && protocol != "TLS" &&
+				slices.Contains([]string{"", name}, route.Spec.Gateway.SectionName)
 			if allows {
 				test.httpRoute = "Accepted=True"
 			}
-			model = append(model, modelListener{name, pattern, l.Port, allows, health.serves, namespaces.name + ", " + kinds.name + ", " + health.name})
+			model = append(model, modelListener{name, pattern, l.Port, allows, health.serves,
+				namespaces.name + ", " + kinds.name + ", " + health.name})
 		}
 		trimGateway(gateway)
 		namespace := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: "prod", Labels: map[string]string{"team": "a"}}}
@@ -162,7 +165,8 @@ func TestReadyMeansThatEveryHostnameIsServed(t *testing.T) {
 
 		client := fake.NewSimpleClientset(route)
 		c := newController(t, test.newGatewayClient(route), client)
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "shop"}, Spec: corev1.ServiceSpec{Type: "ExternalName"}}
+		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "prod", Name: "shop"},
+			Spec: corev1.ServiceSpec{Type: "ExternalName"}}
 		seedErr := errors.Join(c.routes.GetIndexer().Add(route), c.gateways.GetIndexer().Add(gateway), c.services.GetIndexer().Add(service),
 			c.classes.GetIndexer().Add(test.cachedClass()), c.namespaces().GetIndexer().Add(namespace))
 		_, reconcileErr := c.Reconcile(t.Context(), cache.MetaObjectToName(route))
