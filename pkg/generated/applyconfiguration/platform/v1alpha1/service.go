@@ -33,7 +33,8 @@ type ServiceApplyConfiguration struct {
 	// are IPv4 and IPv6. The default depends on the cluster and on ipFamilyPolicy.
 	IPFamilies []v1.IPFamily `json:"ipFamilies,omitempty"`
 	// ipFamilyPolicy determines whether the Service has one IP family or two. Valid values are
-	// SingleStack, PreferDualStack and RequireDualStack. Defaults to SingleStack.
+	// SingleStack, PreferDualStack and RequireDualStack. Defaults to SingleStack. If this field is
+	// removed, Kubernetes keeps the policy of an existing Service.
 	IPFamilyPolicy *v1.IPFamilyPolicy `json:"ipFamilyPolicy,omitempty"`
 	// externalTrafficPolicy determines which pods receive the traffic that arrives at a node from
 	// outside the cluster. Local uses only the pods on that node, and preserves the client's
