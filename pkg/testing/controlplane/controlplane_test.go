@@ -128,7 +128,7 @@ func TestRestore(t *testing.T) {
 func TestPeer(t *testing.T) {
 	t.Parallel()
 	cp := controlplane.ForTest(t, controlplane.Config{})
-	peer, restart, err := cp.AddPeer(t.Context(), nil)
+	peer, restart, err := cp.AddPeer(t.Context(), func(etcd string) string { return strings.Replace(etcd, "127.0.0.1", "localhost", 1) })
 	must(t, err)
 	first, second := configMaps(cp.Config(), "default"), configMaps(peer, "default")
 	write(t, second, "before")
