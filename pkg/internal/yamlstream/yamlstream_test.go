@@ -65,7 +65,8 @@ func TestInvalidManifest(t *testing.T) {
 		inJSON("a") + inJSON("b") + `{"kind"`: "document 3: ",
 		inYAML("a") + "--- " + inJSON("b"):    "separator",
 	} {
-		if _, err := Objects([]byte(manifest)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+		_, err := Objects([]byte(manifest))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: got the error %v, want %q, and no data", manifest, err, want)
 		}
 	}
