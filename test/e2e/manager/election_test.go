@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -134,6 +135,74 @@ func TestFlowSchemaMatchesOnlyTheRequestsForLeases(t *testing.T) {
 			f.WaitForCanary(o.MetricsAddress, test.metricLabels)
 			_, err = kubernetes.NewForConfigOrDie(m.Config).CoreV1().Services(f.Namespace).List(t.Context(), metav1.ListOptions{})
 			f.Must(err)
+		})
+	}
+}
+
+// leaseRBAC lets a ServiceAccount read what the controllers watch, and gives it the listed verbs for Leases.
+const leaseRBAC = `
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: new-version, namespace: %[1]s}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: %[1]s}
+rules:
+- {apiGroups: ["", apps, autoscaling, policy, discovery.k8s.io, gateway.networking.k8s.io], resources: ["*"], verbs: [get, list, watch]}
+- {apiGroups: [platform.tejo.dev, networking.tejo.dev], resources: ["*"], verbs: [get, list, watch]}
+- {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [%[2]s]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: %[1]s}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: %[1]s}
+subjects: [{kind: ServiceAccount, name: new-version, namespace: %[1]s}]`
+
+func TestStandbyIsReadyOnlyIfItMayUseItsLease(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(*e2e.Fixture, *rest.Config) (healthAddress string){
+		"cmd/controller": func(f *e2e.Fixture, config *rest.Config) string {
+			return f.RunBinary(f.KubeconfigOf(config), e2e.LongLeaseFlag).HealthAddress
+		},
+		"manager": func(f *e2e.Fixture, config *rest.Config) string {
+			o := f.ManagerOptions()
+			o.Config, o.HealthAddress, o.LeaseDuration = config, e2e.FreeAddress(f), time.Hour
+			m, err := manager.New(o)
+			f.Must(err)
+			f.RunManager(m)
+			return o.HealthAddress
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+			leases := f.Kube.CoordinationV1().Leases(f.Namespace)
+			held, err := leases.Create(t.Context(), &coordinationv1.Lease{
+				ObjectMeta: metav1.ObjectMeta{Name: "steadwatch"},
+				Spec:       coordinationv1.LeaseSpec{HolderIdentity: new("old-version"), LeaseDurationSeconds: new(int32(3600))},
+			}, metav1.CreateOptions{})
+			f.Must(err)
+			allow := func(verbs string) {
+				f.Must(f.ControlPlane.Apply(t.Context(), fmt.Appendf(nil, leaseRBAC, f.Namespace, verbs)))
+				f.WaitForAuthorizer()
+			}
+			allow("create, update")
+			config, err := f.ControlPlane.ServiceAccountConfig(t.Context(), f.Namespace, "new-version")
+			f.Must(err)
+			readyz := "http://" + start(f, config) + "/readyz"
+
+			f.WaitForResponse(readyz, "[-]leader-election", `cannot get resource "leases"`)
+			allow("get, update")
+			f.WaitForResponse(readyz, "[-]leader-election", `cannot create resource "leases"`)
+			allow("get, create")
+			f.WaitForResponse(readyz, "[-]leader-election", `cannot update resource "leases"`)
+			allow("get, create, update")
+			f.WaitForProbe(readyz)
+
+			lease, err := leases.Get(t.Context(), held.Name, metav1.GetOptions{})
+			f.Must(err)
+			f.Check("the version of the Lease after the checks", e2e.Equal(lease.ResourceVersion, held.ResourceVersion))
 		})
 	}
 }
