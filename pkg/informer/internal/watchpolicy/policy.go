@@ -15,8 +15,14 @@
 // watch that works resets the failures to 0. After a watch has ended late, the next watches get
 // twice that delay as additional time for their first event.
 //
+// A watch fails if its idle timeout expires, if it is rejected, or if it ends early without an
+// event.
+//
 // # Limits
 //
+//   - A watch that keeps delivering can fall behind by any amount, until the API server responds
+//     with 410 Gone. A watch that suddenly becomes later than its idle timeout looks silent, and
+//     costs a few relists until a test ends in time.
 //   - A delay of more than about 155 seconds cannot be told from silence. The informer then relists
 //     every 160 seconds.
 //   - After a late watch, a silent watch is found later, by up to twice the delay, until a watch
