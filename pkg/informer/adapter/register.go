@@ -26,7 +26,8 @@ import (
 // The factory's listers, namespace, selectors, resync period, transform and informer name keep
 // working. A namespace or a selector in o can only restrict the cached objects further. As in the
 // factory, the namespace is ignored for a cluster-scoped kind. o.Fields and o.Transform affect
-// every user of the factory, so first check that none of them writes a cached object back.
+// every user of the factory, so first check that none of them writes a cached object back. The
+// factory's WithShardSelector of client-go 0.38 applies too.
 //
 // Register returns an error and leaves the factory unchanged in the following cases:
 //
