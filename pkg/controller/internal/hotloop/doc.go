@@ -131,9 +131,20 @@
 //
 // # Limits
 //
-// docs/reference/queue.md lists the healthy controllers that these rules wrongly suspect, and the
-// most common loops that they miss. If you find another undetected loop, add it to the following
-// list instead of extending the rules:
+// Two healthy patterns can look like two controllers that keep overwriting each other's changes:
+//
+//   - A tool requests a refresh with an annotation, and the controller removes the annotation. If
+//     the tool does this every 2 seconds or more often, the key is suspected, and each refresh can
+//     be about 2 seconds late. Set DisableLoopDetection, or record the completed refresh in the
+//     status instead of removing the annotation.
+//   - Each reconcile sends a patch that changes nothing, while another client edits the object at a
+//     steady rate. The response to the patch contains the other client's edit, so the queue can
+//     mistake that edit for the reconcile's own write. The key is then suspected, and the edits are
+//     reconciled late until they stop. To avoid this, skip the patch if the cached object already
+//     has the desired values, as child.Set.Apply does.
+//
+// docs/reference/queue.md lists the most common loops that these rules miss. If you find another
+// undetected loop, add it to the following list instead of extending the rules:
 //
 //   - Events that are not echoes keep resetting the count.
 //   - The reconcile sends the same patch each time, but the object still changes. For example, a
