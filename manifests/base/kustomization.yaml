@@ -7,3 +7,7 @@ resources:
 - namespace.yaml
 - rbac.yaml
 - controller
+patches:
+- target: {name: steadwatch-leases} # for the same reason as in controller/kustomization.yaml
+  patch: |
+    - {op: remove, path: /metadata/namespace}

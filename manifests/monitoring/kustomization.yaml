@@ -6,7 +6,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: steadwatch-system
 resources:
-- podmonitor.yaml
+- podmonitor.yaml.in
 - prometheusrule.yaml
 configMapGenerator:
 - name: steadwatch-dashboard

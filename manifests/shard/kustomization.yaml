@@ -7,7 +7,7 @@ namespace: steadwatch-system
 nameSuffix: -shard-blue
 resources:
 - ../base/controller
-- rbac.yaml
+- rbac.yaml.in
 labels:
 - pairs:
     app.kubernetes.io/name: steadwatch-shard-blue # so that no selector matches the pods of two Deployments

@@ -4,3 +4,9 @@ kind: Kustomization
 resources:
 - deployment.yaml
 - poddisruptionbudget.yaml
+# The files name the namespace, so that "kubectl apply -R" creates no second copy in the current namespace. Removing it
+# here lets the patch of an overlay select these objects by name alone.
+patches:
+- target: {name: steadwatch}
+  patch: |
+    - {op: remove, path: /metadata/namespace}

@@ -2,6 +2,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: steadwatch
+  namespace: steadwatch-system
   labels:
     app.kubernetes.io/name: steadwatch
 spec:

@@ -6,7 +6,7 @@ Every copy of the CRDs has the annotation helm.sh/resource-policy, because Helm 
 {{- range $path, $_ := .Files.Glob "generated/crd/*.yaml" }}
 {{- $crd := $.Files.Get $path | fromYaml }}
 {{- with $.Values.commonLabels }}
-  {{- $_ := set $crd.metadata "labels" . }}
+  {{- $_ := set $crd.metadata "labels" (merge $crd.metadata.labels .) }}
 {{- end }}
 ---
 {{ toYaml $crd }}

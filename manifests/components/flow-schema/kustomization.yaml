@@ -2,6 +2,6 @@
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
-- flowschema.yaml
+- flowschema.yaml.in
 configurations:
 - references.yaml

@@ -61,6 +61,37 @@ func TestOverlayWithAnotherNamespaceAPrefixAndLabels(t *testing.T) {
 	}
 }
 
+func TestGitOpsToolsKeepTheCRDsAndTheDashboard(t *testing.T) {
+	t.Parallel()
+	helm := exec.Command(controlplane.Binary(t, "helm"), "template", chart, "--set=monitoring.enabled=true,commonLabels.team=a")
+	for source, manifests := range map[string][]byte{"kustomize": e2e.Kustomize(t, everyKustomization(t)), "Helm": e2e.Output(t, helm)} {
+		// Flux replaces ${name} with an empty string if it has no such variable, and leaves $name alone.
+		if bytes.Contains(manifests, []byte("${")) {
+			t.Errorf("%s: got ${ in the manifests, want nothing that Flux substitutes", source)
+		}
+		objects := comparableObjects(t, manifests)
+		for _, crd := range []string{"webapps.platform.tejo.dev", "applicationroutes.networking.tejo.dev"} {
+			metadata := e2e.ToJSON(objects["CustomResourceDefinition /"+crd].(map[string]any)["metadata"])
+			if err := e2e.Contains(metadata, `"helm.sh/resource-policy":"keep"`, `"kustomize.toolkit.fluxcd.io/prune":"disabled"`,
+				`"argocd.argoproj.io/sync-options":"Prune=false,Delete=false"`, `"steadwatch.tejo.dev/keep":"steadwatch"`); err != nil {
+				t.Errorf("%s: %s: %v", source, crd, err)
+			}
+		}
+	}
+}
+
+func TestPatchSelectsAnObjectByItsNameAlone(t *testing.T) {
+	t.Parallel()
+	manifests := e2e.Kustomize(t, `
+resources: [manifests]
+patches:
+- patch: "{apiVersion: apps/v1, kind: Deployment, metadata: {name: steadwatch, labels: {patched: a}}}"
+- patch: "{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: steadwatch-leases, labels: {patched: b}}}"`)
+	if err := e2e.Contains(string(manifests), "patched: a", "patched: b"); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestSecondFieldManagerFindsNoConflict(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{}))
