@@ -49,7 +49,8 @@ func envField(name string) *field {
 }
 
 // imageField is always set by the spec, so it never becomes an addition.
-var imageField = &field{name: "image", patch: inApp("image: %q"), values: []string{"web:hotfix"}, take: func(*children) string { return "" }}
+var imageField = &field{name: "image", patch: inApp("image: %q"), values: []string{"web:hotfix"},
+	take: func(*children) string { return "" }}
 
 var livenessField = &field{name: "liveness", patch: inApp(livenessProbe), values: []string{"live", "healthz"},
 	take: func(c *children) string {

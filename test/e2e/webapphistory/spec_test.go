@@ -178,16 +178,17 @@ func (s spec) manifest(name string, replicas *int32) ([]byte, error) {
 	if replicas != nil {
 		replicasEntry = fmt.Sprint("replicas: ", *replicas)
 	}
-	return yaml.YAMLToJSON(fmt.Appendf(nil, "{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, metadata: {name: %s}, spec: {%s}}", name, join(
-		replicasEntry,
-		entry("image: %q", s.Image),
-		entry("port: %d", s.Port),
-		entry("configRef: %s", s.ConfigRef),
-		entry("commonLabels: {release: r%d}", s.Release),
-		when(s.Recreate, "strategy: {type: Recreate}"),
-		entry("ports: [%s]", join(ports...)),
-		entry("service: {%s}", s.service()),
-		entry("template: {%s}", s.template()))))
+	return yaml.YAMLToJSON(fmt.Appendf(nil, "{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, metadata: {name: %s}, spec: {%s}}",
+		name, join(
+			replicasEntry,
+			entry("image: %q", s.Image),
+			entry("port: %d", s.Port),
+			entry("configRef: %s", s.ConfigRef),
+			entry("commonLabels: {release: r%d}", s.Release),
+			when(s.Recreate, "strategy: {type: Recreate}"),
+			entry("ports: [%s]", join(ports...)),
+			entry("service: {%s}", s.service()),
+			entry("template: {%s}", s.template()))))
 }
 
 func (s spec) service() string {
