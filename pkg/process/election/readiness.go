@@ -29,10 +29,11 @@ func (e *Election) CheckReadiness() error {
 	return e.fence.checkReadiness(e.lease.logger)
 }
 
-// CheckReadiness returns an error unless this process may get, create and update the Lease. Serve
-// it at /readyz, so that a rollout does not replace the leader with a process that cannot lead.
+// CheckReadiness returns an error unless this process may get and update the Lease, and create it
+// if it is missing. Serve it at /readyz, so that a rollout does not replace the leader with a
+// process that cannot lead.
 //
-// CheckReadiness sends the three requests, with the writes as dry runs, and logs a failure at most
+// CheckReadiness sends these requests, with the writes as dry runs, and logs a failure at most
 // once a minute. After the first success, it always returns nil and sends nothing, so an outage of
 // the API server does not affect readiness. It checks only a lock that is a
 // *resourcelock.LeaseLock, and returns nil for any other lock.
@@ -49,7 +50,7 @@ func (f *Fence) checkReadiness(logger klog.Logger) error {
 		if f.accessLog.Failure(err) {
 			logger.Error(err, "Cannot use the Lease, so this process is not ready", "lock", f.Describe())
 		}
-		return fmt.Errorf("this process must be able to get, create and update the Lease %s: %w", f.Describe(), err)
+		return fmt.Errorf("this process must be able to get and update the Lease %s, and to create it if it is missing: %w", f.Describe(), err)
 	}
 	f.hasAccess.Store(true)
 	return nil
@@ -68,10 +69,8 @@ func checkAccess(ctx context.Context, lock *resourcelock.LeaseLock) error {
 	lease, err := leases.Get(ctx, newLease.Name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		lease = newLease
-	} else if err != nil {
-		return err
+		_, err = leases.Create(ctx, lease, metav1.CreateOptions{DryRun: dryRun})
 	}
-	_, err = leases.Create(ctx, newLease, metav1.CreateOptions{DryRun: dryRun})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func TestStandbyIsReadyOnceItMayUseTheLeaseAndStaysReadyInAnOutage(t *testing.T) {
-	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut} {
+	for _, method := range []string{http.MethodGet, http.MethodPut} {
 		synctest.Test(t, func(t *testing.T) {
 			server := testapi.NewServer()
 			leader := startReplica(t, server, Options{})
@@ -51,4 +51,20 @@ func TestStandbyIsReadyOnceItMayUseTheLeaseAndStaysReadyInAnOutage(t *testing.T)
 			leader.checkLeads("the leader", true)
 		})
 	}
+}
+
+func TestProcessThatCannotCreateAMissingLeaseIsNotReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := testapi.NewServer()
+		r := startReplica(t, roundtrip.Func(func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodPost {
+				return testapi.Failure(http.StatusForbidden, metav1.StatusReasonForbidden)
+			}
+			return server.RoundTrip(r)
+		}), Options{})
+
+		if err := r.CheckReadiness(); err == nil {
+			t.Error("got no error, want one about the Lease")
+		}
+	})
 }

@@ -193,11 +193,9 @@ func TestStandbyIsReadyOnlyIfItMayUseItsLease(t *testing.T) {
 			readyz := "http://" + start(f, config) + "/readyz"
 
 			f.WaitForResponse(readyz, "[-]leader-election", `cannot get resource "leases"`)
-			allow("get, update")
-			f.WaitForResponse(readyz, "[-]leader-election", `cannot create resource "leases"`)
 			allow("get, create")
 			f.WaitForResponse(readyz, "[-]leader-election", `cannot update resource "leases"`)
-			allow("get, create, update")
+			allow("get, update") // the Lease exists
 			f.WaitForProbe(readyz)
 
 			lease, err := leases.Get(t.Context(), held.Name, metav1.GetOptions{})
