@@ -13,7 +13,8 @@ import (
 func TestKubectlDeleteKeepsTheObjectsOfUsers(t *testing.T) {
 	t.Parallel()
 	dir, control := e2e.NewProject(t), controlplane.ForTest(t, controlplane.Config{})
-	asAdmin := fmt.Sprintf("export KUBECONFIG=%q PATH=%q:$PATH\n", control.KubeconfigFile(), filepath.Dir(controlplane.Binary(t, "kubectl")))
+	asAdmin := fmt.Sprintf("export KUBECONFIG=%q PATH=%q:$PATH\n",
+		control.KubeconfigFile(), filepath.Dir(controlplane.Binary(t, "kubectl")))
 	run := func(script string) string { return string(e2e.Output(t, e2e.Shell(t, dir, asAdmin+script))) }
 	const install, refusal = "kubectl apply --server-side -k manifests/base\n", `and then run "make undeploy"`
 	run("make generate\n" + install)
