@@ -35,7 +35,8 @@ func returnsObjects(r *http.Request) bool {
 	path, ok := apipath.ParseSuffix(r.URL.Path, func(apipath.Path) bool { return true })
 	// What follows the proxy subresource can look like an API path.
 	isProxied := proxyPath.MatchString(r.URL.Path)
-	return ok && !isProxied && (path.Subresource == "" || path.Subresource == "status") && r.URL.Query().Get("watch") != "true"
+	isWatch := r.Method == http.MethodGet && r.URL.Query().Get("watch") == "true"
+	return ok && !isProxied && !isWatch && (path.Subresource == "" || path.Subresource == "status")
 }
 
 // limitedBody replaces the error of an http.MaxBytesReader with an error that names the way out.
