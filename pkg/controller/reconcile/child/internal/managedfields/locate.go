@@ -2,7 +2,9 @@ package managedfields
 
 import (
 	"bytes"
+	"sync"
 
+	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 )
 
@@ -12,7 +14,9 @@ import (
 //
 // Locate only scans the JSON up to that key, so it is fast and needs no limit.
 func Locate(data []byte, keys ...string) (start, end int64, found bool) {
-	decoder := newFieldsDecoder(data)
+	decoder := decoders.Get().(*jsontext.Decoder)
+	defer decoders.Put(decoder)
+	decoder.Reset(bytes.NewBuffer(data), lenient)
 	for _, key := range keys {
 		if start, end, found = findKey(decoder, key); !found {
 			break
@@ -21,11 +25,11 @@ func Locate(data []byte, keys ...string) (start, end int64, found bool) {
 	return start, end, found
 }
 
-// newFieldsDecoder returns a decoder for the JSON of a managedFields entry. Like the API server, it
-// accepts duplicate names and invalid UTF-8.
-func newFieldsDecoder(data []byte) *jsontext.Decoder {
-	return jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
-}
+// lenient makes a decoder accept duplicate names and invalid UTF-8, as the API server does.
+var lenient = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+
+// decoders holds the decoders of Locate, which runs for every version of every child.
+var decoders = sync.Pool{New: func() any { return new(jsontext.Decoder) }}
 
 // findKey is like Locate for one key in the next JSON object of decoder. It leaves decoder
 // positioned at the key's value.
@@ -33,12 +37,13 @@ func findKey(decoder *jsontext.Decoder, key string) (start, end int64, found boo
 	if token, err := decoder.ReadToken(); err != nil || token.Kind() != '{' {
 		return 0, 0, false
 	}
+	var buffer [128]byte // holds any usual key
 	for decoder.PeekKind() == '"' {
 		quoted, err := decoder.ReadValue()
 		if err != nil {
 			break
 		}
-		if name, err := jsontext.AppendUnquote(nil, quoted); err == nil && string(name) == key {
+		if name, err := jsontext.AppendUnquote(buffer[:0], quoted); err == nil && string(name) == key {
 			return decoder.InputOffset() - int64(len(quoted)), decoder.InputOffset(), true
 		}
 		if err := decoder.SkipValue(); err != nil {

@@ -10,6 +10,7 @@
 package managedfields
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/go-json-experiment/json/jsontext"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/lru"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
@@ -119,7 +121,7 @@ func union(sets []*fieldpath.Set) *fieldpath.Set {
 // hasUnsupportedKey reports whether isUnsupportedKey is true for any path element in the JSON of a
 // managedFields entry. It does not parse the entry into a set, because that already compares keys.
 func (p *Parser) hasUnsupportedKey(data []byte) bool {
-	decoder := newFieldsDecoder(data)
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(data), lenient)
 	for {
 		token, err := decoder.ReadToken()
 		if err != nil {
