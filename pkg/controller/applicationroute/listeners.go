@@ -73,7 +73,9 @@ func canAttach(route *v1alpha1.ApplicationRoute, gateway *gatewayv1.Gateway, l g
 	if name := sectionName(route); name != "" {
 		return l.Name == name
 	}
-	if l.Protocol != gatewayv1.HTTPProtocolType && l.Protocol != gatewayv1.HTTPSProtocolType {
+	// A gateway can have protocols of its own that carry HTTP, such as HBONE in Istio.
+	switch l.Protocol {
+	case gatewayv1.TLSProtocolType, gatewayv1.TCPProtocolType, gatewayv1.UDPProtocolType:
 		return false
 	}
 	allowed := ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{})

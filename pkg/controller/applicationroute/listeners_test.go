@@ -192,3 +192,34 @@ func TestReadyMeansThatEveryHostnameIsServed(t *testing.T) {
 		}
 	}
 }
+
+// readyReason reconciles a route that was Ready, on a Gateway with the only listener l. No Namespace is cached.
+func readyReason(t *testing.T, l gatewayv1.Listener, backend string) string {
+	t.Helper()
+	test := reconcileCase{listeners: []gatewayv1.Listener{l}}
+	route := test.newRoute()
+	route.Status.Conditions = conditions("Ready=True:Stale")
+	client := fake.NewSimpleClientset(route)
+	c := newController(t, test.newGatewayClient(route), client)
+	seedErr := errors.Join(c.routes.GetIndexer().Add(route), c.gateways.GetIndexer().Add(test.cachedGateway()),
+		c.classes.GetIndexer().Add(test.cachedClass()),
+		c.services.GetIndexer().Add(cachedService(t, backend, corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName})))
+	_, reconcileErr := c.Reconcile(t.Context(), cache.MetaObjectToName(route))
+	updated, err := client.NetworkingV1alpha1().ApplicationRoutes("prod").Get(t.Context(), route.Name, metav1.GetOptions{})
+	if err := errors.Join(seedErr, reconcileErr, err); err != nil {
+		t.Fatal(err)
+	}
+	return meta.FindStatusCondition(updated.Status.Conditions, "Ready").Reason
+}
+
+func TestListenerWithTheGatewaysOwnProtocolServesARoute(t *testing.T) {
+	if got := readyReason(t, listener("mesh", "", "HBONE", "All"), "shop"); got != "Accepted" {
+		t.Errorf("got the reason %s, want Accepted", got)
+	}
+}
+
+func TestMissingServiceIsReportedBeforeTheNamespaceIsCached(t *testing.T) {
+	if got := readyReason(t, listener("http", "", "HTTP", "Selector"), "another"); got != "ServiceMissing" {
+		t.Errorf("got the reason %s, want ServiceMissing", got)
+	}
+}
