@@ -1,6 +1,8 @@
 package child
 
 import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
@@ -28,3 +30,10 @@ func NewSetOn[T, O informer.Type, C Client[T]](kind schema.GroupVersionKind, own
 
 func (s *Set[T]) SetEvents(events record.EventRecorder) { s.owner.events = events }
 func (s *Set[T]) SetRetain(paths []string)              { s.options.Retain = paths }
+
+// KnowsUpToDate reports whether Apply would answer from the result of an earlier call.
+func (s *Set[T]) KnowsUpToDate(owner metav1.Object, configuration runtime.ApplyConfiguration) bool {
+	data, err := encode(configuration)
+	_, found := s.knownUpToDate(digestOf(owner, data), owner)
+	return err == nil && found
+}
