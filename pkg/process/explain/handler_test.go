@@ -37,6 +37,8 @@ func TestStatusCodes(t *testing.T) {
 		wantType     string
 	}{
 		{name: "the page", method: "GET", path: "/", wantCode: 200, wantType: html},
+		{name: "a script", method: "GET", path: "/page/main.js", wantCode: 200, wantType: "text/javascript"},
+		{name: "a missing script", method: "GET", path: "/page/none.js", wantCode: 404, wantType: text},
 		{name: "explain", method: "GET", path: "/debug/explain?key=prod/web", wantCode: 200, wantType: text},
 		{
 			name:     "explain as JSON",
@@ -231,6 +233,10 @@ func TestPipelineListsTheWorstObjectsFirst(t *testing.T) {
 		{"all", "", []string{"prod/d-blocked", "prod/c-failing", "prod/b-progressing", "prod/a-ready"}},
 		{"by verdict", "verdict=retrying", []string{"prod/c-failing"}},
 		{"by key, in any case", "find=A-READY", []string{"prod/a-ready"}},
+		{"with spaces around", "find=+prod/a-ready+", []string{"prod/a-ready"}},
+		{"by type and name", "find=webapp/a-ready", []string{"prod/a-ready"}},
+		{"as kubectl prints it", "find=webapp.platform.tejo.dev/a-ready", []string{"prod/a-ready"}},
+		{"by another type", "find=pod/a-ready", nil},
 		{"by cause", "find=database", []string{"prod/c-failing"}},
 		{"by verdict and cause", "verdict=blocked&find=database", nil},
 	}
@@ -264,7 +270,7 @@ func TestPipelineCountsAllObjectsAndListsTheWorst100(t *testing.T) {
 		untrusted := notReady
 		untrusted.Message = "\x1b[2Jcleared"
 		cached, wantKeys := []any{webApp("worst", untrusted)}, []string{"prod/worst"}
-		for n := range 600 { // more than the handler sorts at once
+		for n := range 600 {
 			name := fmt.Sprintf("app-%03d", n)
 			cached = append(cached, webApp(name, ready))
 			wantKeys = append(wantKeys, "prod/"+name)
@@ -385,6 +391,7 @@ func TestQueueCountsAllKeysAndLists20OfEachPriority(t *testing.T) {
 
 func TestPageNamesAnExistingFileForEachStage(t *testing.T) {
 	const repositoryRoot = "../../.."
+	page := serve(newHandler(t, &rest.Config{}, nil), http.MethodGet, "/").Body.String()
 	matches := regexp.MustCompile(`<code>(.+?)</code>`).FindAllStringSubmatch(page, -1)
 	if len(matches) != 6 {
 		t.Errorf("the page names %d files, want one for each of its 6 stages", len(matches))

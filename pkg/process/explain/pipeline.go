@@ -1,12 +1,9 @@
 package explain
 
 import (
+	"slices"
 	"strings"
 	"time"
-
-	"k8s.io/client-go/tools/cache"
-
-	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
 // These constants limit how many objects and reconcile outcomes are sent to the web page.
@@ -16,73 +13,66 @@ const (
 )
 
 // pipeline is the response of /debug/pipeline. It holds the data that the web page shows for one
-// controller. The script in page.html depends on the field names.
+// controller. The scripts in the directory page depend on the field names.
 type pipeline struct {
-	Kind, Name string // the resource, and the name of the controller
-	Now        time.Time
-	Standby    diagnosis
-	Watches    []watchStatus
-	Others     []watchStatus
-	Queues     queueSummaries // the queues of all controllers
-	Recent     []controller.Outcome
-	Verdicts   map[verdict]int // the number of objects with each verdict, ignoring the filter
-	Objects    []diagnosis     // the most severe diagnoses that match the filter
+	overview
+	Age         time.Duration // the time that has passed since Now
+	Controllers []string      // the names of all controllers
+
+	// Objects holds the diagnoses that match the filter, with the most severe first. It skips the
+	// first Offset of the Matches, and holds at most Limit.
+	Objects                []diagnosis
+	Matches, Offset, Limit int
 }
 
-// filter selects the objects that the web page lists. The zero value selects all objects.
+// filter selects the objects that the web page lists. The zero value selects the first objects.
 type filter struct {
 	verdict verdict
-	text    string // a lowercase substring to find in the key or the cause
+	text    string // what the user has typed: a part of the key or of the cause, or TYPE/NAME
+	offset  int    // the number of matches to skip
 }
 
-func (f filter) matches(d diagnosis) bool {
-	if f.verdict != "" && f.verdict != d.Verdict {
-		return false
+// pipeline returns the part of the survey that f selects. An offset beyond the last match selects
+// the last page.
+func (s *survey) pipeline(f filter) pipeline {
+	matches := s.matching(f)
+	lastPage := max(len(matches)-1, 0) / maxListedObjects * maxListedObjects
+	p := pipeline{
+		overview: s.overview,
+		Age:      time.Since(s.Now),
+		Objects:  []diagnosis{}, // nil would be encoded as null
+		Matches:  len(matches),
+		Offset:   min(max(f.offset, 0), lastPage),
+		Limit:    maxListedObjects,
 	}
-	return f.text == "" || strings.Contains(strings.ToLower(d.Key+" "+d.Why), f.text)
-}
-
-func (v *controllerView) pipeline(f filter, queues queueSummaries) pipeline {
-	now := time.Now()
-	s := v.snapshot()
-	recent := v.Queue.Recent()
-	verdicts, objects := v.diagnoseAll(s, f)
-	return pipeline{
-		Kind:     v.name(),
-		Name:     v.Queue.Name(),
-		Now:      now,
-		Standby:  s.standby,
-		Watches:  s.watches,
-		Others:   s.otherWatches,
-		Queues:   queues,
-		Recent:   recent[max(0, len(recent)-maxListedOutcomes):],
-		Verdicts: verdicts,
-		Objects:  objects,
+	for _, d := range matches[p.Offset:min(p.Offset+p.Limit, len(matches))] {
+		p.Objects = append(p.Objects, d.sanitized())
 	}
+	return p
 }
 
-// diagnoseAll diagnoses every cached object without sending requests to the API server. verdicts
-// counts the objects that have each verdict, regardless of f. listed holds the most severe
-// diagnoses that match f, up to maxListedObjects.
-func (v *controllerView) diagnoseAll(s *snapshot, f filter) (verdicts map[verdict]int, listed []diagnosis) {
-	// Avoid nil, which would be encoded as null in JSON.
-	verdicts = map[verdict]int{}
-	listed = []diagnosis{}
-	for _, o := range v.objects() {
-		key := cache.MetaObjectToName(o)
-		d := s.diagnose(key, o, v.rememberedLive(key, o))
-		verdicts[d.Verdict]++
-		if f.matches(d) {
-			listed = append(listed, d)
+// matching returns the diagnoses that have the verdict and the text of f, in any case.
+func (s *survey) matching(f filter) (matches []*diagnosis) {
+	text := strings.ToLower(strings.TrimSpace(f.text))
+	// The part before a slash can be a type as well as a namespace, so both readings match.
+	prefix, name, hasSlash := strings.Cut(text, "/")
+	hasType := hasSlash && namesResource(prefix, s.Kind)
+	for n := range s.diagnoses {
+		d := &s.diagnoses[n]
+		if f.verdict != "" && f.verdict != d.Verdict {
+			continue
 		}
-		// Sorting and truncating in batches is much cheaper than sorting all objects at the end.
-		if len(listed) == 5*maxListedObjects {
-			listed = mostSevere(listed, maxListedObjects)
+		if text == "" || strings.Contains(s.searchTexts()[n], text) || (hasType && strings.Contains(strings.ToLower(d.Key), name)) {
+			matches = append(matches, d)
 		}
 	}
-	listed = mostSevere(listed, maxListedObjects)
-	for n, d := range listed {
-		listed[n] = d.sanitized()
-	}
-	return verdicts, listed
+	return matches
+}
+
+// namesResource reports whether word is the singular or the plural of resource, as kubectl prints
+// and accepts them. It ignores the API group of both.
+func namesResource(word, resource string) bool {
+	word, _, _ = strings.Cut(word, ".")
+	plural, _, _ := strings.Cut(resource, ".")
+	return slices.Contains([]string{word, word + "s", word + "es", strings.TrimSuffix(word, "y") + "ies"}, plural)
 }

@@ -1,0 +1,115 @@
+package explain
+
+import (
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/steadwatch/steadwatch/pkg/controller"
+)
+
+// survey holds the state of one controller and the diagnoses of all its objects, at one point in
+// time. It is immutable, so that all open web pages can share it.
+type survey struct {
+	overview
+	diagnoses []diagnosis // the most severe first
+	// searchTexts returns the key and the cause of each diagnosis, in lower case.
+	searchTexts func() []string
+}
+
+// overview is the part of a survey that no filter affects.
+type overview struct {
+	Kind, Name string    // the resource, and the name of the controller
+	Now        time.Time // when the survey began
+	Standby    diagnosis
+	Unlisted   diagnosis // why objects can be missing from the survey, or the zero value
+	Watches    []watchStatus
+	Others     []watchStatus
+	Queue      queueSummary
+	Recent     []controller.Outcome
+	Verdicts   map[verdict]int // the number of objects with each verdict
+}
+
+// survey diagnoses every cached object. It sends no request to the API server.
+func (v *controllerView) survey() *survey {
+	now := time.Now()
+	s := v.snapshot()
+	recent := v.Queue.Recent()
+	objects := v.objects()
+	verdicts := map[verdict]int{}
+	diagnoses := make([]diagnosis, len(objects))
+	for n, o := range objects {
+		key := cache.MetaObjectToName(o)
+		diagnoses[n] = withReportedPodFailure(s.diagnose(key, o, v.rememberedLive(key, o)))
+		verdicts[diagnoses[n].Verdict]++
+	}
+	diagnoses = mostSevere(diagnoses, len(diagnoses))
+	return &survey{
+		overview: overview{
+			Kind:     v.name(),
+			Name:     v.Queue.Name(),
+			Now:      now,
+			Standby:  s.standby,
+			Unlisted: s.diagnoseList().sanitized(),
+			Watches:  s.watches,
+			Others:   s.otherWatches,
+			Queue:    controllerViews{v}.summarizeQueues("")[0],
+			Recent:   recent[max(0, len(recent)-maxListedOutcomes):],
+			Verdicts: verdicts,
+		},
+		diagnoses: diagnoses,
+		searchTexts: sync.OnceValue(func() []string {
+			texts := make([]string, len(diagnoses))
+			for n, d := range diagnoses {
+				texts[n] = strings.ToLower(d.Key + " " + d.Why)
+			}
+			return texts
+		}),
+	}
+}
+
+// diagnoseList reports a problem if a cache of the primary objects is stale or has no CRD, because
+// objects can then be missing. Otherwise, and on a standby, it returns the zero diagnosis.
+func (s *snapshot) diagnoseList() diagnosis {
+	for _, w := range s.watches {
+		switch {
+		case s.standby.Verdict == unknown, !s.isOfPrimaryResource(w):
+		case w.Err != nil:
+			return diagnosis{Verdict: broken, Stage: atWatch, Why: w.describeError(""), Do: w.advice()}
+		case w.NotInstalled:
+			return diagnosis{Verdict: unknown, Stage: atWatch, Why: "the CRD " + w.Resource + " is not installed",
+				Do: "Install it. The controller then continues automatically."}
+		}
+	}
+	return diagnosis{}
+}
+
+// surveyReuse is how long a survey is reused, as a multiple of the time that it took. Surveys thus
+// take at most 1 % of one core, for any number of objects and of open pages.
+const surveyReuse = 100
+
+// sharedSurvey holds the latest survey of one controller. It is safe for concurrent use.
+type sharedSurvey struct {
+	mu      sync.Mutex
+	latest  *survey
+	cost    time.Duration // how long latest took
+	expires time.Time
+}
+
+// get returns the latest survey. If that has expired, get first replaces it by calling take.
+func (s *sharedSurvey) get(take func() *survey) *survey {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	start := time.Now()
+	if start.Before(s.expires) {
+		return s.latest
+	}
+	s.latest = take()
+	cost := time.Since(start)
+	// The lower of two costs counts, so that one pause of the process does not keep the page old.
+	s.expires = start.Add(surveyReuse * min(cost, s.cost))
+	s.cost = cost
+	return s.latest
+}
