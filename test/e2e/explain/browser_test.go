@@ -3,6 +3,7 @@ package explain
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"image"
 	"image/color"
 	"image/png"
@@ -18,7 +19,9 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
@@ -70,10 +73,54 @@ func (b *browser) eval(expression string) string {
 	return perform(b, chromedp.Evaluate[string]("String("+expression+")"))
 }
 
+// until waits until a JavaScript expression is true.
+func (b *browser) until(what, expression string) {
+	b.Helper()
+	poll.Eventually(b, what, func() error {
+		if got := b.eval(expression); got != "true" {
+			return fmt.Errorf("got %s for %s, want true; the page shows:\n%s",
+				got, expression, b.eval("document.body.innerText"))
+		}
+		return nil
+	})
+}
+
+// shows waits until the text of the first element that matches selector contains all texts in want.
+func (b *browser) shows(selector string, want ...string) {
+	b.Helper()
+	poll.Eventually(b, "the text of "+selector, func() error {
+		return e2e.Contains(b.eval(fmt.Sprintf("document.querySelector(%q)?.innerText", selector)), want...)
+	})
+}
+
+// open loads url anew, even if only its fragment differs from the current address.
+func (b *browser) open(url string) {
+	b.Helper()
+	perform(b, chromedp.Navigate("about:blank"))
+	perform(b, chromedp.Navigate(url))
+}
+
+func (b *browser) click(selector string) {
+	b.Helper()
+	b.eval(fmt.Sprintf("document.querySelector(%q).click()", selector))
+}
+
+func (b *browser) press(key string) { perform(b, chromedp.KeyEvent(key)) }
+
+// find replaces the text in the live page's field Find by typing.
+func (b *browser) find(text string) {
+	b.Helper()
+	b.eval("document.querySelector('input').focus(), document.querySelector('input').select()")
+	b.press(kb.Backspace + text)
+}
+
 // show sets the size of the window and the color scheme, "light" or "dark".
 func (b *browser) show(width, height int64, scheme string, features ...*emulation.MediaFeature) {
 	b.Helper()
-	options := []chromedp.EmulateViewportOption{chromedp.EmulateScale(2)}
+	var options []chromedp.EmulateViewportOption
+	if *update { // only screenshots are worth four times the pixels
+		options = append(options, chromedp.EmulateScale(2))
+	}
 	if width < 600 {
 		options = append(options, chromedp.EmulateMobile)
 	}

@@ -33,8 +33,6 @@ func (p teachingPage) goTo(step string) {
 	p.until("the step "+step, "document.querySelector('select').value + '/' + document.querySelector('input').value == '"+step+"'")
 }
 
-func (p teachingPage) press(key string) { perform(p.browser, chromedp.KeyEvent(key)) }
-
 func TestTeachingPage(t *testing.T) {
 	t.Parallel()
 	p := teachingPage{newBrowser(t), "file://" + e2e.Root(t) + "/docs/tutorials/pipeline.html"}
@@ -46,12 +44,14 @@ func TestTeachingPage(t *testing.T) {
 	p.show(1366, 650, "light")
 	p.walkThroughAllSteps()
 	p.checkPredictions()
+	p.checkFocusAfterAnAnswer()
 	p.checkButtons()
 	p.checkPlay()
 	p.show(360, 740, "dark", &emulation.MediaFeature{Name: "prefers-reduced-motion", Value: "reduce"})
 	p.walkThroughAllSteps()
 	p.goTo("change/2")
 	p.want("getComputedStyle(document.querySelector('.chip.new')).animationName", "none")
+	p.checkSmallPhone()
 
 	if *update {
 		for _, scheme := range []string{"light", "dark"} {
@@ -126,6 +126,37 @@ func (p teachingPage) checkPredictions() {
 		p.want("document.querySelector('#question').innerText", "Predict:")
 		p.press(key)
 		p.want("document.querySelector('#verdict').innerText", want)
+	}
+}
+
+func (p teachingPage) checkFocusAfterAnAnswer() {
+	for _, key := range []string{" ", kb.Enter} {
+		p.goTo("queued/3")
+		p.eval("document.querySelector('#question button').focus()")
+		p.press(key)
+		p.want("[location.hash, document.activeElement.id]", "#queued/4,next")
+		p.press(key)
+		p.want("[location.hash, document.querySelector('#play').innerText]", "#queued/5,Play")
+	}
+}
+
+// checkSmallPhone checks that each step starts with its sentence in view, and that each part of the diagram can be
+// scrolled to a place where nothing covers it.
+func (p teachingPage) checkSmallPhone() {
+	const covered = `(e => {
+		const {left, top, bottom} = e.getBoundingClientRect()
+		return [top + 3, bottom - 3].some(y => !e.contains(document.elementFromPoint(left + 20, y)))
+	})`
+	p.show(320, 568, "light", &emulation.MediaFeature{Name: "prefers-reduced-motion", Value: "reduce"})
+	p.goTo("change/1")
+	for p.eval("document.querySelector('#next').disabled") == "false" {
+		p.press(kb.ArrowRight)
+		p.want("'covered: [' + [...document.querySelectorAll('#sentence, #next')].filter("+covered+").map(e => e.id) + ']'", "covered: []")
+		p.want(`'covered: [' + [...document.querySelectorAll('.part')].filter(part => {
+			const {top, height} = part.getBoundingClientRect()
+			scrollBy(0, top + height / 2 - innerHeight / 2)
+			return `+covered+`(part)
+		}).map(part => part.className) + '], width: ' + document.scrollingElement.scrollWidth`, "covered: [], width: 320")
 	}
 }
 

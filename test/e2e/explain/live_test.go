@@ -1,0 +1,282 @@
+package explain
+
+import (
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+
+	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
+	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
+	"github.com/steadwatch/steadwatch/pkg/informer"
+	"github.com/steadwatch/steadwatch/pkg/process/explain"
+	"github.com/steadwatch/steadwatch/test/e2e"
+)
+
+// livePage is the live page in a browser, with a namespace for one subtest.
+type livePage struct {
+	*browser
+	f *e2e.Fixture
+}
+
+// TestLivePage checks that the page tells the truth about itself and its objects. The subtests share one browser.
+func TestLivePage(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	b.show(1360, 850, "light") // starts the browser
+	control := e2e.SharedControlPlane(t)
+	// The controller examines pods only after 20 seconds, which pass during the other subtests.
+	imagePull := startFailingImagePull(e2e.NewFixture(t, control))
+
+	for _, test := range []struct {
+		name string
+		run  func(livePage)
+	}{
+		{"the controller hangs or stops", livePage.checkOldData},
+		{"the port-forward stalls or dies", livePage.checkPortForward},
+		{"the list fails", livePage.checkFailingList},
+		{"the diagnosis and its button", livePage.checkDiagnosis},
+		{"the automatic selection", livePage.checkAutomaticSelection},
+		{"a paused object", livePage.checkPaused},
+		{"a long list", livePage.checkLongList},
+		{"a pod cannot pull its image", func(p livePage) {
+			p.open(imagePull + "#other/object") // so that the page asks for no diagnosis of the WebApp
+			p.shows("#found .blocked", "cannot pull the image web:1")
+			p.shows("#verdicts", "1 blocked")
+			p.click("#found a")
+			p.shows("aside h3", "/web is blocked\ncannot pull the image web:1")
+		}},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			p := livePage{&browser{T: t, tab: b.tab}, e2e.NewFixture(t, control)}
+			p.show(1360, 850, "light")
+			test.run(p)
+		})
+	}
+}
+
+// runController starts cmd/controller for the namespace of f, and returns the URL of its page.
+func runController(f *e2e.Fixture) (url string, _ *e2e.Process) {
+	process := f.RunBinary(f.ControlPlane.KubeconfigFile(), "--leader-elect=false")
+	url = "http://" + process.DebugAddress + "/"
+	f.WaitForResponse(url+"debug/pipeline", "webapps")
+	return url, process
+}
+
+func (p livePage) key(name string) string { return p.f.Namespace + "/" + name }
+
+func (p livePage) row(name string) string { return fmt.Sprintf(`#found a[href="#%s"]`, p.key(name)) }
+
+func (p livePage) createBlockedApps(names ...string) {
+	for _, name := range names {
+		p.f.ApplyWebApp(name, "", "configRef: "+name+"-config")
+	}
+}
+
+const (
+	allConverged = "All 1 webapps have converged"
+	looksOld     = "getComputedStyle(document.querySelector('main')).filter.includes('grayscale')"
+)
+
+// checkOldAfter10Seconds advances the page's clock by 9 seconds, and lets its timers run for one more second. The
+// result does not depend on the machine's speed, because a browser fires timers in their order.
+func (p livePage) checkOldAfter10Seconds() {
+	p.Helper()
+	p.eval(`(now => Date.now = () => now() + 9000)(Date.now), window.seen = null,
+		setTimeout(() => window.seen = [document.querySelector('h1').innerText, ` + looksOld + `], 1100)`)
+	p.until("the page's timer", "window.seen != null")
+	p.f.Check("the heading, and whether the page is gray", e2e.Contains(p.eval("window.seen"), "This data is ", " s old, from ", ",true"))
+}
+
+func (p livePage) waitUntilCurrent() {
+	p.Helper()
+	p.shows("h1", allConverged)
+	p.until("the page's colors", "!"+looksOld)
+}
+
+func (p livePage) checkOldData() {
+	url, process := runController(p.f)
+	p.f.CreateApp()
+	p.f.RollOut()
+	p.open(url + "#" + p.key("web"))
+	p.waitUntilCurrent()
+	p.shows("aside", "has converged")
+
+	p.f.Must(process.Signal(syscall.SIGSTOP))
+	p.checkOldAfter10Seconds()
+	p.f.Must(process.Signal(syscall.SIGCONT))
+	p.waitUntilCurrent()
+
+	process.KillAndWait()
+	p.shows("header", "This data is ", "The controller does not respond")
+	p.until("the page to be gray", looksOld)
+	p.click("#run")
+	p.shows("aside", "has converged", "Cannot enqueue "+p.key("web")+". The controller does not respond")
+	p.f.RunBinary(p.f.ControlPlane.KubeconfigFile(), "--leader-elect=false", "--debug-bind-address="+process.DebugAddress)
+	p.waitUntilCurrent()
+}
+
+func (p livePage) checkFailingList() {
+	admin := p.f.ControlPlane.Config()
+	nobody := rest.CopyConfig(admin)
+	nobody.Impersonate.UserName = "nobody"
+	for want, test := range map[string]struct {
+		config   *rest.Config
+		resource schema.GroupVersionResource
+	}{
+		`User "nobody" cannot list`:                    {nobody, webapp.Resource},
+		"The CRD webapps.example.com is not installed": {admin, schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "webapps"}},
+	} {
+		apps, err := informer.New[*v1alpha1.WebApp](test.config, test.resource, informer.Options{})
+		p.f.Must(err)
+		p.f.RunInformer(apps)
+		queue := controller.NewQueue(test.resource.Group, controller.Options{})
+		p.Cleanup(queue.ShutDown)
+		server := httptest.NewServer(explainHandler(p.f, nil,
+			explain.Target{Resource: test.resource, Queue: queue, Informers: []*informer.Informer{apps}}))
+		p.Cleanup(server.Close)
+
+		p.open(server.URL)
+		p.shows("header", "Cannot list the webapps", want)
+		p.open(server.URL + "?kind=nodes")
+		p.shows("header", "Cannot list the objects", `kind="nodes": want one of`)
+	}
+}
+
+func (p livePage) checkDiagnosis() {
+	url, _ := runController(p.f)
+	p.createBlockedApps("first", "second")
+	p.open(url + "#" + p.key("first"))
+	p.shows("aside", p.key("first")+" is blocked", "first-config")
+	p.shows("#found", "second-config")
+
+	p.eval("getSelection().selectAllChildren(document.querySelector('aside h3'))")
+	p.click(p.row("second"))
+	p.shows("aside", p.key("second")+" is blocked", "second-config")
+	p.click("aside button")
+	p.shows("aside", "Enqueued "+p.key("second"), "manual")
+	if got := e2e.HTTPGet(url + "debug/explain?key=" + p.key("first")); strings.Contains(got, "manual") {
+		p.Errorf("got a manual reconcile of the object that is not shown:\n%s", got)
+	}
+
+	// Even before the next diagnosis arrives, nothing of the previous object is left.
+	got := p.eval(fmt.Sprintf("(document.querySelector(%q).click(), document.querySelector('aside').innerText)", p.row("first")))
+	if !strings.HasPrefix(got, p.key("first")) || strings.Contains(got, "second") {
+		p.Errorf("got the diagnosis %q right after a click, want only the clicked object", got)
+	}
+
+	p.f.Must(p.f.WebApps.Delete(p.Context(), "first", metav1.DeleteOptions{}))
+	p.shows("aside", "there is no such object")
+	p.click("aside button")
+	p.shows("aside", "Cannot enqueue "+p.key("first"), "404")
+
+	p.open(url + "?find=none#" + p.key("100%"))
+	p.shows("h1", "0 of 1 webapps have converged")
+	p.f.Check("whether a malformed link selects nothing", e2e.Equal(p.eval("document.querySelector('aside').hidden"), "true"))
+}
+
+func (p livePage) checkAutomaticSelection() {
+	url, _ := runController(p.f)
+	p.createBlockedApps("web")
+	p.open(url)
+	p.shows("aside", p.key("web")+" is blocked")
+	p.createBlockedApps("next")
+	p.shows("#verdicts", "2 blocked")
+
+	p.f.PatchApp(`{"configRef": ""}`)
+	p.f.RollOut()
+	p.shows("aside", p.key("next")+" is blocked")
+
+	// The user's choice stays, although another object is blocked.
+	p.click(p.row("web"))
+	p.createBlockedApps("third")
+	p.shows("#verdicts", "2 blocked", "1 converged")
+	p.shows("aside", p.key("web")+" has converged")
+}
+
+func (p livePage) checkPaused() {
+	url, _ := runController(p.f)
+	p.f.CreateApp()
+	p.f.WaitForCondition("Ready", "False RollingOut")
+	pause := []byte(`{"metadata": {"annotations": {"steadwatch.tejo.dev/paused": "<b>migration</b>"}}}`)
+	_, err := p.f.WebApps.Patch(p.Context(), "web", types.MergePatchType, pause, metav1.PatchOptions{})
+	p.f.Must(err)
+	p.open(url + "#" + p.key("web"))
+
+	p.shows("#found .paused", "paused, with the reason: <b>migration</b>")
+	p.shows("aside", p.key("web")+" is paused", "with the reason: <b>migration</b>")
+}
+
+func (p livePage) checkLongList() {
+	const long = "app-with-a-name-that-is-far-longer-than-its-column"
+	url, _ := runController(p.f)
+	names := []string{long}
+	for n := range 104 {
+		names = append(names, fmt.Sprint("app-", 103-n))
+	}
+	p.createBlockedApps(names...)
+	p.open(url)
+	p.shows("main", "105 blocked", "1 to 100 of 105")
+	p.until("whole names", "[...document.querySelectorAll('#found a :nth-child(2)')].every(name => name.scrollWidth <= name.clientWidth)")
+	p.click("#next")
+	p.shows("main", "101 to 105 of 105")
+	p.click("#previous")
+	p.shows("main", "1 to 100 of 105")
+
+	p.find("nothing")
+	p.shows("main", "No object matches")
+	p.find(" " + p.key("app-w"))
+	p.shows("main", "1 of 105", long)
+	p.find("webapp/app-1")
+	p.press(kb.Enter)
+	p.shows("aside", p.key("app-1")+" is blocked")
+	p.shows("main", "15 of 105")
+
+	second := newBrowser(p.T)
+	second.open(p.eval("location.href"))
+	second.shows("aside", p.key("app-1")+" is blocked")
+	second.shows("main", "15 of 105")
+
+	// Each browser has its own filter and selection.
+	p.find("")
+	p.shows("main", "1 to 100 of 105")
+	const inView = "(({top, bottom}) => top >= 0 && bottom <= innerHeight)(document.querySelector('aside h3').getBoundingClientRect())"
+	p.show(1100, 700, "light")
+	p.eval("document.querySelector('#found').children[80].focus()")
+	p.until("the diagnosis to be out of view", "!"+inView)
+	key := p.eval("document.activeElement.hash.slice(1)")
+	p.press(kb.Enter)
+	p.shows("aside", key+" is blocked")
+	p.until("the diagnosis to come into view", inView)
+	p.press(kb.Tab)
+	p.f.Check("the next tab stop", e2e.Equal(p.eval("document.activeElement.innerText"), "Reconcile now"))
+	p.press(kb.Escape)
+	p.f.Check("the focus after Escape", e2e.Equal(p.eval("document.activeElement.hash"), "#"+key))
+	second.shows("main", "15 of 105", p.key("app-1")+" is blocked")
+}
+
+// startFailingImagePull runs a controller with a WebApp whose pod cannot pull its image, and returns the URL of its page.
+func startFailingImagePull(f *e2e.Fixture) string {
+	url, _ := runController(f)
+	f.CreateApp()
+	d := f.WaitForDeployment("the Deployment", e2e.Exists[*appsv1.Deployment])
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "web-1", Labels: d.Spec.Template.Labels}, Spec: d.Spec.Template.Spec}
+	_, err := f.Kube.CoreV1().Pods(f.Namespace).Create(f.Context(), pod, metav1.CreateOptions{})
+	f.Must(err)
+	patchPodStatus(f, f.Namespace, "the pod", func(*corev1.Pod) string {
+		return `{"containerStatuses": [{"name": "app", "image": "web:1", "imageID": "", "state": {"waiting": {"reason": "ErrImagePull"}}}]}`
+	})
+	f.PatchDeployment(types.MergePatchType,
+		fmt.Sprintf(`{"status": {"observedGeneration": %d, "replicas": 2, "updatedReplicas": 2}}`, d.Generation), "status")
+	return url
+}
