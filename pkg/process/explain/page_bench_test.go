@@ -37,7 +37,7 @@ func benchmarkPage(b *testing.B, failure error, find string) {
 	handler := handlerWithManyObjects(b, 10_000, failure)
 	refresh := func() { serve(handler, http.MethodGet, "/debug/pipeline?kind=webapp&find="+find) }
 	shared := handler.surveys[handler.views[0]]
-	refresh() // the first survey is not reused
+	refresh()
 	runtime.GC()
 
 	ticker := time.NewTicker(500 * time.Millisecond)

@@ -15,6 +15,7 @@ import (
 type survey struct {
 	overview
 	diagnoses []diagnosis // the most severe first
+	keys      int         // the number of objects, or of keys in the queue if that is higher
 	// searchTexts returns the key and the cause of each diagnosis, in lower case.
 	searchTexts func() []string
 }
@@ -60,6 +61,7 @@ func (v *controllerView) survey() *survey {
 			Verdicts: verdicts,
 		},
 		diagnoses: diagnoses,
+		keys:      max(len(objects), len(s.entries)),
 		searchTexts: sync.OnceValue(func() []string {
 			texts := make([]string, len(diagnoses))
 			for n, d := range diagnoses {
@@ -86,15 +88,18 @@ func (s *snapshot) diagnoseList() diagnosis {
 	return diagnosis{}
 }
 
-// surveyReuse is how long a survey is reused, as a multiple of the time that it took. Surveys thus
-// take at most 1 % of one core, for any number of objects and of open pages.
-const surveyReuse = 100
+// A survey is reused for surveyReuse times as long as it took, so surveys take about 1 % of one core
+// for any number of objects and of open pages. A process that waits for the CPU takes far longer
+// than it computes. maxReusePerKey keeps its page current too: it allows 5 seconds for 10,000 keys.
+const (
+	surveyReuse    = 100
+	maxReusePerKey = 500 * time.Microsecond
+)
 
 // sharedSurvey holds the latest survey of one controller. It is safe for concurrent use.
 type sharedSurvey struct {
 	mu      sync.Mutex
 	latest  *survey
-	cost    time.Duration // how long latest took
 	expires time.Time
 }
 
@@ -107,9 +112,6 @@ func (s *sharedSurvey) get(take func() *survey) *survey {
 		return s.latest
 	}
 	s.latest = take()
-	cost := time.Since(start)
-	// The lower of two costs counts, so that one pause of the process does not keep the page old.
-	s.expires = start.Add(surveyReuse * min(cost, s.cost))
-	s.cost = cost
+	s.expires = start.Add(min(surveyReuse*time.Since(start), maxReusePerKey*time.Duration(s.latest.keys)))
 	return s.latest
 }

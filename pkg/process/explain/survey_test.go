@@ -12,13 +12,12 @@ func TestSurveyIsReusedInProportionToItsCost(t *testing.T) {
 		var shared sharedSurvey
 		get := func(cost time.Duration) *survey {
 			return shared.get(func() *survey {
-				s := &survey{overview: overview{Now: time.Now()}}
+				s := &survey{overview: overview{Now: time.Now()}, keys: 10_000}
 				time.Sleep(cost)
 				return s
 			})
 		}
 		const cost = 30 * time.Millisecond
-		get(cost)
 		first := get(cost)
 
 		time.Sleep(2 * time.Second)
@@ -26,12 +25,13 @@ func TestSurveyIsReusedInProportionToItsCost(t *testing.T) {
 			t.Errorf("got the age %v, want the same survey with the age %v", got, want)
 		}
 		time.Sleep(time.Second)
-		paused := get(time.Minute)
-		if paused == first {
+		slow := get(time.Second)
+		if slow == first {
 			t.Error("got the same survey after 100 times its cost, want a new one")
 		}
-		if get(cost) == paused {
-			t.Error("got a survey again during which the process was paused, want a new one")
+		time.Sleep(4 * time.Second)
+		if get(cost) == slow {
+			t.Error("got the survey of a busy process again after 5s, want a new one")
 		}
 	})
 }

@@ -38,7 +38,7 @@ export function condition({pipeline, time, error}) {
   if (error) return {name: 'old', since: time, cause: error.message}
   if (!pipeline) return {name: 'loading'}
   if (Date.now() - time > maxAge) {
-    const cause = pipeline.Age / 1e6 > maxAge / 2
+    const cause = pipeline.Age / 1e6 > maxAge - 2000
       ? 'The controller collects this data less often, to leave its CPU to the reconciles.'
       : 'The page is waiting for the controller.'
     return {name: 'old', since: time, cause}
