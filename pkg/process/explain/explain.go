@@ -51,14 +51,14 @@ func (d diagnosis) String() string {
 func (v *controllerView) explain(ctx context.Context, key cache.ObjectName) diagnosis {
 	// Call queryLive before reading the cache, because it waits for the cache to catch up.
 	live, liveErr := v.queryLiveInTime(ctx, key)
-	s := v.snapshot()
+	s := v.snapshotFor(key)
 	o := v.object(key)
 	if o != nil {
 		v.rememberLive(key, o, live)
 	}
 	d := s.diagnose(key, o, live).sanitized()
 
-	d.Steps = v.stepsUpTo(d, s, key, o)
+	d.Steps = s.stepsUpTo(d, key, o)
 	if d.Stage == atStatus || d.Stage == atPods {
 		d.Steps = append(d.Steps, live.Steps...)
 	}
@@ -74,14 +74,13 @@ func (v *controllerView) explain(ctx context.Context, key cache.ObjectName) diag
 // stepsUpTo returns one step (a line of the explanation) for each stage that the object o has
 // reached. The stages are leader, watch, cache, queue, worker and status, and the result ends at
 // d.Stage. The last step is marked as current unless the object has converged.
-func (v *controllerView) stepsUpTo(d diagnosis, s *snapshot, key cache.ObjectName, o metav1.Object) []step {
-	recent := v.Queue.Recent()
+func (s *snapshot) stepsUpTo(d diagnosis, key cache.ObjectName, o metav1.Object) []step {
 	steps := []step{
 		{markPassed, atLeader, cmp.Or(status.Sanitize(s.standby.Why), "this process is the leader")},
 		{markPassed, atWatch, s.watchActivity(key.Namespace)},
 		{markPassed, atCache, "resourceVersion " + cmp.Or(versionOf(o), "none")},
-		{markPassed, atQueue, s.queueStep(key, recent)},
-		{markPassed, atWorker, s.describeReconciles(key, recent)},
+		{markPassed, atQueue, s.queueStep(key)},
+		{markPassed, atWorker, s.describeReconciles(key)},
 		{markPassed, atStatus, describeStatus(o)},
 	}
 	last := slices.IndexFunc(steps, func(s step) bool { return s.Stage == d.Stage })
@@ -136,13 +135,18 @@ func (s *snapshot) otherStaleCaches(namespace, cause string) string {
 // describeReconciles describes the most recent reconciles of key, newest first. Each reconcile
 // takes two lines: its outcome, and the events that triggered it. If the key is failing, an initial
 // line says for how long.
-func (s *snapshot) describeReconciles(key cache.ObjectName, recent []controller.Outcome) string {
+func (s *snapshot) describeReconciles(key cache.ObjectName) string {
 	var entries []string
 	last := s.entries[key].Last
 	if last.ConsecutiveFailures > 0 {
 		entries = append(entries, fmt.Sprintf("failing for %s, attempts: %d", age(last.FailingSince), last.ConsecutiveFailures))
 	}
-	outcomes := slices.DeleteFunc(slices.Clone(recent), func(o controller.Outcome) bool { return o.Key != key })
+	var outcomes []controller.Outcome
+	for o := range s.recent {
+		if o.Key == key {
+			outcomes = append(outcomes, o)
+		}
+	}
 	// The outcomes of other keys have pushed this key out of the queue's limited history.
 	if len(outcomes) == 0 && last.Type != "" {
 		outcomes = append(outcomes, last)

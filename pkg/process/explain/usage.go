@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -35,34 +36,65 @@ type consumer struct {
 	Percent int // Time as a percentage of workerUsage.Total
 }
 
-// recentUsage adds up the time that finished and running reconciles took during the last
-// usagePeriod, by namespace and by key. Keys for which isShown returns false count only toward the
-// total.
+// recentUsage adds up the worker time of the last usagePeriod, by namespace and by key. Keys for
+// which isShown returns false count only toward the total.
+func recentUsage(recent iter.Seq[controller.Outcome], entries []controller.Entry, isShown func(cache.ObjectName) bool) (u workerUsage) {
+	byNamespace := map[string]time.Duration{}
+	byKey := map[string]time.Duration{}
+	u.Period, u.Total = visitWorkerTime(recent, entries, func(key cache.ObjectName, duration time.Duration) {
+		if isShown(key) {
+			byNamespace[namespaceLabel(key)] += duration
+			byKey[key.String()] += duration
+		}
+	})
+	u.Namespaces = largestConsumers(byNamespace, u.Total)
+	u.Keys = largestConsumers(byKey, u.Total)
+	return u
+}
+
+// busiestNamespace returns the namespace that has used the most worker time, and the length of the
+// measured period. The consumer is zero if no reconcile ran during the period.
+func busiestNamespace(recent iter.Seq[controller.Outcome], entries []controller.Entry) (consumer, time.Duration) {
+	byNamespace := map[string]time.Duration{}
+	period, total := visitWorkerTime(recent, entries, func(key cache.ObjectName, duration time.Duration) {
+		byNamespace[namespaceLabel(key)] += duration
+	})
+	if total == 0 {
+		return consumer{}, period
+	}
+	return largestConsumers(byNamespace, total)[0], period
+}
+
+func namespaceLabel(key cache.ObjectName) string { return cmp.Or(key.Namespace, "(cluster-scoped)") }
+
+// visitWorkerTime calls visit with the time that each finished or running reconcile took during the
+// last usagePeriod. It returns the length of the measured period, and the sum of the times.
 //
 // The queue keeps a limited number of outcomes. If that history is full, the period starts no
 // earlier than the end of the oldest outcome, because earlier reconciles are unknown.
-func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShown func(cache.ObjectName) bool) workerUsage {
+func visitWorkerTime(recent iter.Seq[controller.Outcome], entries []controller.Entry,
+	visit func(cache.ObjectName, time.Duration)) (period, total time.Duration) {
 	now := time.Now()
-	u := workerUsage{Period: usagePeriod}
-	if len(recent) == controller.HistorySize {
-		u.Period = min(u.Period, now.Sub(recent[0].StartTime)-recent[0].Duration)
+	period = usagePeriod
+	var outcomes int
+	var oldestEnd time.Time
+	for o := range recent {
+		if outcomes++; outcomes == 1 {
+			oldestEnd = o.StartTime.Add(o.Duration)
+		}
+	}
+	if outcomes == controller.HistorySize {
+		period = min(period, now.Sub(oldestEnd))
 	}
 
-	byNamespace := map[string]time.Duration{}
-	byKey := map[string]time.Duration{}
 	add := func(key cache.ObjectName, start time.Time, duration time.Duration) {
-		beforePeriod := max(now.Sub(start)-u.Period, 0)
-		duration -= beforePeriod
-		if duration <= 0 {
-			return
-		}
-		u.Total += duration
-		if isShown(key) {
-			byNamespace[cmp.Or(key.Namespace, "(cluster-scoped)")] += duration
-			byKey[key.String()] += duration
+		beforePeriod := max(now.Sub(start)-period, 0)
+		if duration -= beforePeriod; duration > 0 {
+			total += duration
+			visit(key, duration)
 		}
 	}
-	for _, o := range recent {
+	for o := range recent {
 		add(o.Key, o.StartTime, o.Duration)
 	}
 	for _, e := range entries {
@@ -71,9 +103,7 @@ func recentUsage(recent []controller.Outcome, entries []controller.Entry, isShow
 			add(e.Key, e.Since, now.Sub(e.Since))
 		}
 	}
-	u.Namespaces = largestConsumers(byNamespace, u.Total)
-	u.Keys = largestConsumers(byKey, u.Total)
-	return u
+	return period, total
 }
 
 func largestConsumers(times map[string]time.Duration, total time.Duration) (consumers []consumer) {

@@ -2,12 +2,12 @@ package explain
 
 import (
 	"cmp"
-	"slices"
 	"sync"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -79,7 +79,8 @@ const maxLiveResults = 1000
 // needs to explain the controller's objects.
 type controllerView struct {
 	Target
-	process process
+	process  process
+	required sets.Set[*informer.Informer] // the elements of Target.Informers
 
 	// objectClients returns the clients for the cluster that contains the primary objects. The
 	// clients for another cluster are created on first use.
@@ -92,7 +93,7 @@ type controllerView struct {
 }
 
 func newControllerView(c Target, p process) *controllerView {
-	v := &controllerView{Target: c, process: p, liveResults: lru.New(maxLiveResults)}
+	v := &controllerView{Target: c, process: p, required: sets.New(c.Informers...), liveResults: lru.New(maxLiveResults)}
 	v.objectClients = sync.OnceValues(func() (clients, error) {
 		if v.cluster() == "" {
 			return p.clients, nil
@@ -143,17 +144,28 @@ func (v *controllerView) cluster() string {
 // namespace, or nil if there is none. If several informers match, it returns the first.
 func (v *controllerView) primaryInformer(namespace string) *informer.Informer {
 	for _, i := range v.Informers {
-		if i.Resource() == v.Resource && i.Cluster() == v.cluster() && (i.Namespace() == "" || i.Namespace() == namespace) {
+		if v.isPrimary(i) && (i.Namespace() == "" || i.Namespace() == namespace) {
 			return i
 		}
 	}
 	return nil
 }
 
+func (v *controllerView) isPrimary(i *informer.Informer) bool {
+	return i.Resource() == v.Resource && i.Cluster() == v.cluster()
+}
+
 // primaryInformers returns the informers that cache the controller's primary objects, one for each
 // watched namespace.
-func (v *controllerView) primaryInformers() []*informer.Informer {
-	return slices.DeleteFunc(slices.Clone(v.Informers), func(i *informer.Informer) bool { return i != v.primaryInformer(i.Namespace()) })
+func (v *controllerView) primaryInformers() (primary []*informer.Informer) {
+	watched := sets.New[string]()
+	for _, i := range v.Informers {
+		if v.isPrimary(i) && !watched.HasAny(metav1.NamespaceAll, i.Namespace()) {
+			watched.Insert(i.Namespace())
+			primary = append(primary, i)
+		}
+	}
+	return primary
 }
 
 // objects returns all of the controller's primary objects from the cache. An object that cannot be

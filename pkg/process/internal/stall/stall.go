@@ -10,7 +10,7 @@
 package stall
 
 import (
-	"slices"
+	"iter"
 	"time"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
@@ -67,20 +67,22 @@ type QueueState struct {
 	isBlocked bool
 }
 
-// NewQueueState summarizes a queue's Options, Entries and Recent outcomes.
-func NewQueueState(now time.Time, options controller.Options, entries []controller.Entry, recent []controller.Outcome) QueueState {
+// NewQueueState summarizes a queue's Options, Activity and recent outcomes.
+func NewQueueState(now time.Time, options controller.Options, activity controller.Activity,
+	recent iter.Seq[controller.Outcome]) QueueState {
 	q := QueueState{now: now, timeout: options.ReconcileTimeout}
-	free := options.Workers
-	for _, e := range entries {
-		if e.HoldsWorker() {
-			free--
+	q.isBlocked = len(activity.Running) >= options.Workers && activity.Hangs && !q.hasProgress(recent)
+	return q
+}
+
+// hasProgress reports whether a reconcile has ended recently without timing out.
+func (q QueueState) hasProgress(recent iter.Seq[controller.Outcome]) bool {
+	for o := range recent {
+		if o.Type != controller.OutcomeTimeout && !q.isOverdue(o.StartTime.Add(o.Duration)) {
+			return true
 		}
 	}
-	isProgress := func(o controller.Outcome) bool {
-		return o.Type != controller.OutcomeTimeout && !q.isOverdue(o.StartTime.Add(o.Duration))
-	}
-	q.isBlocked = free <= 0 && slices.ContainsFunc(entries, controller.Entry.Hangs) && !slices.ContainsFunc(recent, isProgress)
-	return q
+	return false
 }
 
 func (q QueueState) isOverdue(since time.Time) bool { return q.now.Sub(since)-overdueAfter > q.timeout }

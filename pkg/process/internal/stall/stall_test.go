@@ -2,6 +2,7 @@ package stall
 
 import (
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -64,13 +65,20 @@ func TestCheck(t *testing.T) {
 		"the reconcile fails":             {entry: after(failure), object: outdated},
 	} {
 		options := controller.Options{Workers: 1 + test.spareWorkers, ReconcileTimeout: 15 * time.Minute}
-		q := NewQueueState(now, options, []controller.Entry{test.entry, test.other}, []controller.Outcome{{StartTime: test.lastEnd}})
+		q := NewQueueState(now, options, activityOf(test.entry, test.other), slices.Values([]controller.Outcome{{StartTime: test.lastEnd}}))
 		if got, isStalled := Check(q, test.entry, test.object); got != test.want || isStalled != test.wantStalled {
 			t.Errorf("%s: got %q and %t, want %q and %t", name, got, isStalled, test.want, test.wantStalled)
 		}
 	}
-	unlimited := NewQueueState(now, controller.Options{ReconcileTimeout: math.MaxInt64}, []controller.Entry{hanging}, nil)
+	unlimited := NewQueueState(now, controller.Options{ReconcileTimeout: math.MaxInt64}, activityOf(hanging), slices.Values([]controller.Outcome{}))
 	if got, _ := Check(unlimited, queued, Object{}); got != "" {
 		t.Errorf("with the largest timeout: got %q, want no stage", got)
+	}
+}
+
+func activityOf(entries ...controller.Entry) controller.Activity {
+	return controller.Activity{
+		Hangs:   slices.ContainsFunc(entries, controller.Entry.Hangs),
+		Running: slices.DeleteFunc(entries, func(e controller.Entry) bool { return !e.HoldsWorker() }),
 	}
 }
