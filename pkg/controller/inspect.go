@@ -1,9 +1,9 @@
 package controller
 
 import (
-	"cmp"
 	"iter"
 	"slices"
+	"sort"
 	"time"
 
 	"k8s.io/client-go/tools/cache"
@@ -13,8 +13,16 @@ import (
 // entries are sorted by State, then by Priority (highest first), then by Since (oldest first).
 func (q *Queue) Entries() []Entry {
 	entries := q.scheduler.entries(q.options.ReconcileTimeout)
-	slices.SortFunc(entries, func(a, b Entry) int {
-		return cmp.Or(cmp.Compare(a.State, b.State), cmp.Compare(b.Priority, a.Priority), a.Since.Compare(b.Since))
+	// slices.SortFunc would copy two large entries for each comparison.
+	sort.Slice(entries, func(i, j int) bool {
+		a, b := &entries[i], &entries[j]
+		switch {
+		case a.State != b.State:
+			return a.State < b.State
+		case a.Priority != b.Priority:
+			return a.Priority > b.Priority
+		}
+		return a.Since.Before(b.Since)
 	})
 	return entries
 }
