@@ -18,8 +18,11 @@ package informermetrics
 
 import (
 	"fmt"
+	"slices"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
 )
@@ -39,6 +42,48 @@ func NewCollector(monitor *informer.Monitor) prometheus.Collector {
 	return &collector{monitor: monitor}
 }
 
+// metric describes one of the metrics that each informer has.
+type metric struct {
+	desc, descWithCluster *prometheus.Desc
+	isCounter             bool
+	value                 func(informer.Status) float64
+}
+
+func gauge(name, help string, value func(informer.Status) float64) metric {
+	name = "steadwatch_informer_" + name
+	return metric{
+		desc:            prometheus.NewDesc(name, help, []string{"resource", "watched_namespace"}, nil),
+		descWithCluster: prometheus.NewDesc(name, help, []string{"resource", "watched_cluster", "watched_namespace"}, nil),
+		value:           value,
+	}
+}
+
+func counter(name, help string, value func(informer.Status) float64) metric {
+	m := gauge(name, help, value)
+	m.isCounter = true
+	return m
+}
+
+var metrics = []metric{
+	gauge("objects", "Objects in the cache.", func(s informer.Status) float64 { return float64(s.Objects) }),
+	gauge("undecodable_objects", "Objects that fail to decode.", func(s informer.Status) float64 { return float64(len(s.Undecodable)) }),
+	gauge("failed_objects", "Objects for which an index function or an event handler has failed.",
+		func(s informer.Status) float64 { return float64(len(s.Failed)) }),
+	gauge("stale", "1 if the cache has not synced or may be stale.", isStale),
+	gauge("first_sync_duration_seconds",
+		"Time from the start of the informer until its first list was in the cache. It is 0 until then.",
+		func(s informer.Status) float64 { return s.FirstSyncDuration.Seconds() }),
+	gauge("lag_seconds", "Lower bound for how late the watch delivers changes. It is 0 while no changes arrive.",
+		func(s informer.Status) float64 { return s.Lag.Seconds() }),
+	gauge("last_watch_activity_timestamp_seconds",
+		"Last time that a watch delivered an event or a bookmark, or ended normally. Initially, the time the informer was created.",
+		func(s informer.Status) float64 { return float64(s.LastWatchActivity.Unix()) }),
+	counter("silent_watches_total", "Watches that were reopened because they are known to have been silent, and not just quiet.",
+		func(s informer.Status) float64 { return float64(s.SilentWatches) }),
+	counter("forced_relists_total", "Relists that were forced because the cache was stale or watches kept failing.",
+		func(s informer.Status) float64 { return float64(s.ForcedRelists) }),
+}
+
 func isStale(s informer.Status) float64 {
 	if s.Err != nil {
 		return 1
@@ -55,52 +100,60 @@ type collector struct {
 func (c *collector) Describe(chan<- *prometheus.Desc) {}
 
 func (c *collector) Collect(samples chan<- prometheus.Metric) {
-	type identity struct{ cluster, resource, namespace string }
 	seen := map[identity]int{}
 	for _, i := range c.monitor.Informers() {
 		if !i.HasStarted() {
 			continue // some operators start their informers only when they become the leader
 		}
 		status := i.Status()
-		labels := prometheus.Labels{"resource": status.Resource, "watched_namespace": status.Namespace}
-		if status.Cluster != "" {
-			labels["watched_cluster"] = status.Cluster
-		}
 		id := identity{status.Cluster, status.Resource, status.Namespace}
-		seen[id]++
-		if seen[id] > 1 {
-			labels["resource"] = fmt.Sprintf("%s#%d", status.Resource, seen[id])
+		if seen[id]++; seen[id] > 1 {
+			id.resource = fmt.Sprintf("%s#%d", id.resource, seen[id])
 		}
-		collectStatus(samples, status, labels)
+		// A label value that is not valid UTF-8 would fail the whole scrape.
+		if !utf8.ValidString(id.cluster + id.resource + id.namespace) {
+			continue
+		}
+		labels := id.labels()
+		for _, m := range metrics {
+			s := &sample{desc: m.desc, labels: labels, value: m.value(status), isCounter: m.isCounter}
+			if id.cluster != "" {
+				s.desc = m.descWithCluster
+			}
+			samples <- s
+		}
 	}
 }
 
-// collectStatus sends the metrics of one informer.
-func collectStatus(samples chan<- prometheus.Metric, s informer.Status, labels prometheus.Labels) {
-	const gauge, counter = prometheus.GaugeValue, prometheus.CounterValue
-	send := func(valueType prometheus.ValueType, name, help string, value float64) {
-		desc := prometheus.NewDesc("steadwatch_informer_"+name, help, nil, labels)
-		// An error means that a label value is not valid UTF-8. No resource or namespace can have
-		// such a name, so skip the sample.
-		if sample, err := prometheus.NewConstMetric(desc, valueType, value); err == nil {
-			samples <- sample
-		}
+// identity holds the label values of one informer.
+type identity struct{ cluster, resource, namespace string }
+
+// labels returns the labels, sorted by name.
+func (id identity) labels() []*dto.LabelPair {
+	labels := []*dto.LabelPair{{Name: new("resource"), Value: &id.resource}}
+	if id.cluster != "" {
+		labels = append(labels, &dto.LabelPair{Name: new("watched_cluster"), Value: &id.cluster})
 	}
-	send(gauge, "objects", "Objects in the cache.", float64(s.Objects))
-	send(gauge, "undecodable_objects", "Objects that fail to decode.", float64(len(s.Undecodable)))
-	send(gauge, "failed_objects", "Objects for which an index function or an event handler has failed.",
-		float64(len(s.Failed)))
-	send(gauge, "stale", "1 if the cache has not synced or may be stale.", isStale(s))
-	send(gauge, "first_sync_duration_seconds",
-		"Time from the start of the informer until its first list was in the cache. It is 0 until then.",
-		s.FirstSyncDuration.Seconds())
-	send(gauge, "lag_seconds", "Lower bound for how late the watch delivers changes. It is 0 while no changes arrive.",
-		s.Lag.Seconds())
-	send(gauge, "last_watch_activity_timestamp_seconds",
-		"Last time that a watch delivered an event or a bookmark, or ended normally. Initially, the time the informer was created.",
-		float64(s.LastWatchActivity.Unix()))
-	send(counter, "silent_watches_total", "Watches that were reopened because they are known to have been silent, and not just quiet.",
-		float64(s.SilentWatches))
-	send(counter, "forced_relists_total", "Relists that were forced because the cache was stale or watches kept failing.",
-		float64(s.ForcedRelists))
+	return slices.Clip(append(labels, &dto.LabelPair{Name: new("watched_namespace"), Value: &id.namespace}))
+}
+
+// sample is a prometheus.Metric that shares its labels with the other samples of its informer. A
+// scrape holds all samples in memory, and a process can have thousands of informers.
+type sample struct {
+	desc      *prometheus.Desc
+	labels    []*dto.LabelPair
+	value     float64
+	isCounter bool
+}
+
+func (s *sample) Desc() *prometheus.Desc { return s.desc }
+
+func (s *sample) Write(out *dto.Metric) error {
+	out.Label = s.labels
+	if s.isCounter {
+		out.Counter = &dto.Counter{Value: &s.value}
+	} else {
+		out.Gauge = &dto.Gauge{Value: &s.value}
+	}
+	return nil
 }
