@@ -30,6 +30,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -41,6 +42,21 @@ const (
 	// maxReusedFrameSize keeps one large object from occupying memory for the rest of a watch.
 	maxReusedFrameSize = 128 << 10
 )
+
+// readers holds buffers for lists and watches. Most lists are far smaller than such a buffer, and
+// most watches are idle.
+var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, readBufferSize) }}
+
+func acquireReader(source io.Reader) *bufio.Reader {
+	r := readers.Get().(*bufio.Reader)
+	r.Reset(source)
+	return r
+}
+
+func releaseReader(r *bufio.Reader) {
+	r.Reset(nil)
+	readers.Put(r)
+}
 
 // Raw holds one API object that has not been decoded yet.
 type Raw struct {
@@ -64,7 +80,8 @@ func (r Raw) Describe(err error) Failure { return r.Encoding.describe(r.Data, er
 // returns.
 func ReadList(body io.Reader, visit func(Raw)) (metav1.List, error) {
 	var header metav1.List
-	reader := bufio.NewReaderSize(body, readBufferSize)
+	reader := acquireReader(body)
+	defer releaseReader(reader)
 	encoding := detectEncoding(reader)
 	err := encoding.readList(reader, &header, func(data []byte) {
 		visit(Raw{Encoding: encoding, Data: data, List: header.TypeMeta})
@@ -77,14 +94,19 @@ func ReadList(body io.Reader, visit func(Raw)) (metav1.List, error) {
 	return header, err
 }
 
-// EventReader reads the events of a watch response.
+// EventReader reads the events of a watch response. It holds no read buffer while it waits for an
+// event, because a process can have thousands of watches.
 type EventReader struct {
-	body  *bufio.Reader
-	frame bytes.Buffer // holds the latest protobuf event
+	source awaitedReader
+	body   *bufio.Reader // reads from source, and is nil while no data is buffered
+	frame  bytes.Buffer  // holds the latest protobuf event
 }
 
-// NewEventReader returns an EventReader for the body of a watch response.
-func NewEventReader(body io.Reader) *EventReader { return &EventReader{body: bufio.NewReader(body)} }
+// NewEventReader returns an EventReader for the body of a watch response. After an error, body must
+// keep returning that error.
+func NewEventReader(body io.Reader) *EventReader {
+	return &EventReader{source: awaitedReader{next: body}}
+}
 
 // Next reads the next event. It returns io.EOF at the end of the response. The object's Data is
 // valid only until the next call.
@@ -92,9 +114,48 @@ func (r *EventReader) Next() (watch.EventType, Raw, error) {
 	if r.frame.Reset(); r.frame.Cap() > maxReusedFrameSize {
 		r.frame = bytes.Buffer{}
 	}
+	if r.body == nil {
+		if err := r.source.await(); err != nil {
+			return "", Raw{}, err
+		}
+		r.body = acquireReader(&r.source)
+	}
 	encoding := detectEncoding(r.body)
 	eventType, data, err := encoding.readEvent(r.body, &r.frame)
+	// A JSON event ends with a line break. Peek cannot fail for buffered data.
+	if rest, _ := r.body.Peek(r.body.Buffered()); len(rest) == 0 || string(rest) == "\n" {
+		releaseReader(r.body)
+		r.body = nil
+	}
 	return eventType, Raw{Encoding: encoding, Data: data}, err
+}
+
+// awaitedReader is an io.Reader whose caller can wait for data without providing a buffer.
+type awaitedReader struct {
+	next   io.Reader
+	start  [16]byte
+	unread []byte // the part of start that Read has yet to return
+}
+
+// await blocks until data has arrived, other than the line break that follows a JSON event.
+func (r *awaitedReader) await() error {
+	for len(r.unread) == 0 {
+		n, err := io.ReadAtLeast(r.next, r.start[:], 1)
+		if err != nil {
+			return err
+		}
+		r.unread = bytes.TrimPrefix(r.start[:n], []byte("\n"))
+	}
+	return nil
+}
+
+func (r *awaitedReader) Read(p []byte) (int, error) {
+	if len(r.unread) == 0 {
+		return r.next.Read(p)
+	}
+	n := copy(p, r.unread)
+	r.unread = r.unread[n:]
+	return n, nil
 }
 
 // Encoding reads API responses in one wire format, either JSON or protobuf.

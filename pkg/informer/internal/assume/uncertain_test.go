@@ -11,7 +11,7 @@ import (
 func TestReadThatStartedBeforeAWriteDoesNotResolveIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u, a := NewUncertainKeys(), "a"
-		go u.Run(t.Context(), func(context.Context, string) error {
+		u.Start(t.Context(), func(context.Context, string) error {
 			time.Sleep(2 * time.Second)
 			return nil
 		})
@@ -31,7 +31,7 @@ func TestKeyThatCannotBeReadHoldsUpNoOther(t *testing.T) {
 		u := NewUncertainKeys()
 		bad := "bad"
 		good := "good"
-		go u.Run(t.Context(), func(_ context.Context, key string) error {
+		u.Start(t.Context(), func(_ context.Context, key string) error {
 			if key == bad {
 				return errors.New("refused")
 			}
