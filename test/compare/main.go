@@ -4,7 +4,7 @@
 //	make compare                                       # all parts
 //	make compare ARGS="-webapps 200 -rounds 1 job"     # flags, then the parts to run
 //
-// The parts are lifecycle, job, growth, informer, churn and shards. In each round, every contender (an
+// The parts are lifecycle, job, growth, informer, churn, shards and interfaces. In each round, every contender (an
 // implementation that is measured) runs once as a new process. Each measurement is logged to stderr. Markdown
 // tables go to stdout. They show the median and the range over all rounds, for each figure and for
 // the ratio of Steadwatch to each other contender. docs/reference/performance.md explains the figures.
@@ -13,7 +13,8 @@
 // and peak RSS come from /proc, so the command needs Linux. Keep the machine otherwise idle.
 //
 // Each part is implemented in the file with the same name, and quiet.go and fields.go have the rest of the part
-// informer. servers.go checks how the API server was compiled, measure.go starts the contenders and
+// informer. The part interfaces compares sizes instead of contenders, and also uses interfaces_*.go and
+// the program in caller/. servers.go checks how the API server was compiled, measure.go starts the contenders and
 // measures them, stats.go summarizes the rounds, and report.go prints the tables.
 //
 // # Limits
@@ -62,6 +63,9 @@ var (
 	faults      = flag.String("faults", "none,check,late,later,narrow,slow,confirm,429", "churn: the faults, which all run at once")
 	shardSize   = flag.Int("shard-size", 120, "shards: number of objects in each of the three shards")
 
+	interfaceRows = flag.String("rows", "", "interfaces: the groups of rows to measure, such as webapps,routes (default: all)")
+	seed          = flag.Uint64("seed", 1, "interfaces: the seed of the random inputs")
+
 	ctx = context.Background()
 )
 
@@ -84,19 +88,20 @@ func main() {
 // runParts runs the named parts of the comparison, or all of them if there are no names.
 func runParts(names []string) {
 	parts := map[string]func(){
-		"lifecycle": compareLifecycle,
-		"job":       compareJob,
-		"growth":    compareGrowth,
-		"churn":     compareChurn,
-		"shards":    compareShards,
-		"informer":  func() { compareInformers(); compareQuietPods(); compareFields() },
+		"lifecycle":  compareLifecycle,
+		"job":        compareJob,
+		"growth":     compareGrowth,
+		"churn":      compareChurn,
+		"shards":     compareShards,
+		"interfaces": compareInterfaces,
+		"informer":   func() { compareInformers(); compareQuietPods(); compareFields() },
 	}
 	if len(names) == 0 {
-		names = []string{"lifecycle", "job", "growth", "informer", "churn", "shards"}
+		names = []string{"lifecycle", "job", "growth", "informer", "churn", "shards", "interfaces"}
 	}
 	for _, name := range names {
 		if parts[name] == nil {
-			log.Fatalf("unknown part %q: want flags first, then lifecycle, job, growth, informer, churn or shards",
+			log.Fatalf("unknown part %q: want flags first, then lifecycle, job, growth, informer, churn, shards or interfaces",
 				name)
 		}
 	}
