@@ -94,8 +94,8 @@ func (q *Queue) Activity() Activity {
 // ended. It returns at most HistorySize outcomes.
 func (q *Queue) Recent() []Outcome { return slices.Clone(q.history.list()) }
 
-// RecentSeq is like [Queue.Recent], but does not copy the list. The sequence can be used repeatedly,
-// and always yields the outcomes from the time of the call.
+// RecentSeq is like [Queue.Recent], but does not copy the list. The sequence can be used
+// repeatedly, and always yields the outcomes from the time of the call.
 func (q *Queue) RecentSeq() iter.Seq[Outcome] { return slices.Values(q.history.list()) }
 
 // WorkerSeconds returns the total time, in seconds, that workers have spent on keys of the given

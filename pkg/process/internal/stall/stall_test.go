@@ -70,7 +70,8 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: got %q and %t, want %q and %t", name, got, isStalled, test.want, test.wantStalled)
 		}
 	}
-	unlimited := NewQueueState(now, controller.Options{ReconcileTimeout: math.MaxInt64}, activityOf(hanging), slices.Values([]controller.Outcome{}))
+	noOutcomes := slices.Values([]controller.Outcome{})
+	unlimited := NewQueueState(now, controller.Options{ReconcileTimeout: math.MaxInt64}, activityOf(hanging), noOutcomes)
 	if got, _ := Check(unlimited, queued, Object{}); got != "" {
 		t.Errorf("with the largest timeout: got %q, want no stage", got)
 	}
