@@ -15,7 +15,7 @@ import (
 // can create a Lease and a pod there, and would then choose the plugin's whole output.
 //
 // The plugin trusts the namespace that the user has named, and the namespace of the default
-// installation. Elsewhere, the holder's ServiceAccount must be allowed to patch the status of one
+// installation. Elsewhere, the holder's ServiceAccount must be allowed to write the status of one
 // of the resources, which have the form GROUP/RESOURCE, in all namespaces. Whoever has that
 // permission can already say anything about those objects. A permission in only some namespaces
 // proves nothing, because tenants can grant it to themselves.
@@ -36,7 +36,7 @@ func (p *plugin) checkLeader(ctx context.Context, lease object, resources ...str
 	return nil
 }
 
-// checkStatusWriter returns an error unless the pod that holds lease may patch the status of one of
+// checkStatusWriter returns an error unless the pod that holds lease may write the status of one of
 // the resources in all namespaces.
 func checkStatusWriter(ctx context.Context, k *kubectl, lease object, resources []string) error {
 	pods, err := k.get(ctx, lease.Metadata.Namespace, false, "pod/"+lease.holderPod())
@@ -46,24 +46,26 @@ func checkStatusWriter(ctx context.Context, k *kubectl, lease object, resources 
 	for _, pod := range pods {
 		user := "system:serviceaccount:" + lease.Metadata.Namespace + ":" + cmp.Or(pod.Spec.ServiceAccountName, "default")
 		for _, resource := range resources {
-			if isAllowed, err := mayPatchStatus(ctx, k, user, resource); isAllowed || err != nil {
-				return err
+			for _, verb := range []string{"update", "patch"} {
+				if isAllowed, err := mayWriteStatus(ctx, k, user, verb, resource); isAllowed || err != nil {
+					return err
+				}
 			}
 		}
 	}
-	return errors.New("the pod's ServiceAccount may not patch the status of the resource in all namespaces")
+	return errors.New("the pod's ServiceAccount may not write the status of the resource in all namespaces")
 }
 
-// mayPatchStatus asks the API server whether user may patch the status of GROUP/RESOURCE in all
-// namespaces.
-func mayPatchStatus(ctx context.Context, k *kubectl, user, groupResource string) (bool, error) {
+// mayWriteStatus asks the API server whether user may use verb on the status of GROUP/RESOURCE in
+// all namespaces.
+func mayWriteStatus(ctx context.Context, k *kubectl, user, verb, groupResource string) (bool, error) {
 	group, resource, _ := strings.Cut(groupResource, "/")
 	if group == "core" {
 		group = ""
 	}
 	// The API server has validated these names, so %q quotes them as JSON does.
 	review := fmt.Sprintf(`{"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": {"user": %q,
-		"resourceAttributes": {"verb": "patch", "group": %q, "resource": %q, "subresource": "status"}}}`, user, group, resource)
+		"resourceAttributes": {"verb": %q, "group": %q, "resource": %q, "subresource": "status"}}}`, user, verb, group, resource)
 	out, err := k.post(ctx, "/apis/authorization.k8s.io/v1/subjectaccessreviews", review)
 	if err != nil {
 		return false, err
