@@ -35,14 +35,15 @@ if [[ -n $chosen ]]; then
 fi
 
 # Look for Deployments, because a Lease is missing before the first pod starts, and remains after the last one is gone.
-selected=".items[?(@.spec.template.metadata.labels.$label)]"
+selected=".items[?(@.spec.template.metadata.labels.$label)]" containers='.spec.template.spec.containers[*]'
 deployments=$("$kubectl" get deployments.apps --all-namespaces --kubeconfig="$(flag kubeconfig "$@")" \
-  -o jsonpath="{range $selected}{.metadata.namespace} {.spec.template.spec.containers[*].args[*]}{'\n'}{end}") ||
+  -o jsonpath="{range $selected}{.metadata.namespace} {$containers.name} {$containers.args[*]}{'\n'}{end}") ||
   refuse "cannot find out whether a controller is installed"
 
 found=''
 while read -ra words; do
-  ((${#words[@]} > 0)) || continue
+  # An application can have the same label, but has neither the controller's container nor its flags.
+  [[ "${words[*]-} " == *' controller '* || ${words[*]-} == *-leader-elect* ]] || continue
   namespace=$(flag leader-election-namespace "${words[@]}")
   namespace=${namespace:-${words[0]}}
   if [[ ! $namespace =~ ^[a-z0-9-]+$ || $(flag leader-elect "${words[@]}") =~ ^[fF0] ]]; then

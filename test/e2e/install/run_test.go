@@ -49,6 +49,12 @@ func TestMakeRunDoesNotLeadBesideAnInstallation(t *testing.T) {
 		}
 	}
 	runScript(f, "kubectl create deployment unrelated --image=web")
+	// An operator is often named like the application that it runs.
+	runScript(f, `for namespace in default kube-public; do
+		kubectl create deployment app --image=web --namespace=$namespace
+		kubectl patch deployment app --namespace=$namespace --patch='{"spec": {"template": {"metadata": {"labels":
+			{"app.kubernetes.io/name": "steadwatch", "app.kubernetes.io/part-of": "steadwatch"}}}}}'
+	done`)
 	expect("without an installation", "-v=2", "started")
 
 	runScript(f, "kubectl apply --server-side -f manifests/crd")
