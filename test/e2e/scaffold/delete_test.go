@@ -34,7 +34,18 @@ func TestKubectlDeleteKeepsTheObjectsOfUsers(t *testing.T) {
 
 	run(install + "kubectl get -f manifests/samples")
 	run(e2e.CodeBlock(t, "docs/guides/deploy-an-operator.md", "Uninstall", "sh"))
-	if left := run("kubectl get -k manifests/base --ignore-not-found -o name"); left != "namespace/shop-system\n" {
-		t.Errorf("got these objects after uninstalling, want only the namespace:\n%s", left)
+	expectOnlyTheNamespace := func() {
+		t.Helper()
+		if left := run("kubectl get -k manifests/base --ignore-not-found -o name"); left != "namespace/shop-system\n" {
+			t.Errorf("got these objects after uninstalling, want only the namespace:\n%s", left)
+		}
 	}
+	expectOnlyTheNamespace()
+
+	t.Log("The cluster lacks a kind of the overlay. kubectl reports that, and applies or deletes the other objects.")
+	const noKind = `no matches for kind "PodMonitor"`
+	wantFailure(t, dir, asAdmin+"kubectl apply --server-side -k manifests/monitoring", noKind)
+	run("kubectl wait crd/websites.shop.acme.io --for=condition=Established")
+	wantFailure(t, dir, asAdmin+"make undeploy OVERLAY=manifests/monitoring", noKind)
+	expectOnlyTheNamespace()
 }
