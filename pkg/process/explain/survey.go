@@ -43,7 +43,7 @@ func (v *controllerView) survey() *survey {
 	diagnoses := make([]diagnosis, len(objects))
 	for n, o := range objects {
 		key := cache.MetaObjectToName(o)
-		diagnoses[n] = withReportedPodFailure(s.diagnose(key, o, v.rememberedLive(key, o)))
+		diagnoses[n] = s.diagnose(key, o, v.rememberedLive(key, o))
 		verdicts[diagnoses[n].Verdict]++
 	}
 	diagnoses = mostSevere(diagnoses, len(diagnoses))

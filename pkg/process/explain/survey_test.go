@@ -48,25 +48,3 @@ func TestOffsetSelectsAPage(t *testing.T) {
 		}
 	}
 }
-
-func TestListTakesAFailingPodFromTheStatus(t *testing.T) {
-	const rest = " (container app of pod web-1). For more: kubectl describe pod web-1 -n prod"
-	for message, want := range map[string]verdict{
-		"cannot pull the image web:1" + rest:                blocked,
-		"exits with code 1" + rest:                          blocked,
-		"Unschedulable: Insufficient cpu" + rest:            blocked,
-		"not started: ContainerCreating" + rest:             progressing,
-		"readiness probe on port 8080 does not pass" + rest: progressing,
-		"1 of 2 pods are available":                         progressing,
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			condition := notReady
-			condition.Message = message
-			f := start(t, setup{cached: []any{webApp("web", condition, isTrue("Progressing"))}})
-
-			if got := getJSON[pageData](t, f.handler, "/debug/pipeline").Objects[0].Verdict; got != want {
-				t.Errorf("%s: got the verdict %s, want %s", message, got, want)
-			}
-		})
-	}
-}
