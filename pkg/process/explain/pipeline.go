@@ -32,10 +32,21 @@ type filter struct {
 	offset  int    // the number of matches to skip
 }
 
+// search holds the diagnoses that match a filter.
+type search struct {
+	filter  filter
+	matches []*diagnosis
+}
+
 // pipeline returns the part of the survey that f selects. An offset beyond the last match selects
 // the last page.
 func (s *survey) pipeline(f filter) pipeline {
-	matches := s.matching(f)
+	last := s.lastSearch.Load()
+	if last == nil || last.filter != f {
+		last = &search{filter: f, matches: s.matching(f)}
+		s.lastSearch.Store(last)
+	}
+	matches := last.matches
 	lastPage := max(len(matches)-1, 0) / maxListedObjects * maxListedObjects
 	p := pipeline{
 		overview: s.overview,

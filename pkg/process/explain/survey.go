@@ -3,6 +3,7 @@ package explain
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/client-go/tools/cache"
@@ -11,13 +12,15 @@ import (
 )
 
 // survey holds the state of one controller and the diagnoses of all its objects, at one point in
-// time. It is immutable, so that all open web pages can share it.
+// time. It is safe for concurrent use, so that all open web pages can share it.
 type survey struct {
 	overview
 	diagnoses []diagnosis // the most severe first
 	keys      int         // the number of objects, or of keys in the queue if that is higher
 	// searchTexts returns the key and the cause of each diagnosis, in lower case.
 	searchTexts func() []string
+	// lastSearch spares the work for a page that polls with the same filter.
+	lastSearch atomic.Pointer[search]
 }
 
 // overview is the part of a survey that no filter affects.
