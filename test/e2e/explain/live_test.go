@@ -20,6 +20,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller/webapp"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/process/explain"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
@@ -35,8 +36,6 @@ func TestLivePage(t *testing.T) {
 	b := newBrowser(t)
 	b.show(1360, 850, "light") // starts the browser
 	control := e2e.SharedControlPlane(t)
-	// The controller examines pods only after 20 seconds, which pass during the other subtests.
-	imagePull := startFailingImagePull(e2e.NewFixture(t, control))
 
 	for _, test := range []struct {
 		name string
@@ -50,7 +49,7 @@ func TestLivePage(t *testing.T) {
 		{"a paused object", livePage.checkPaused},
 		{"a long list", livePage.checkLongList},
 		{"a pod cannot pull its image", func(p livePage) {
-			p.open(imagePull + "#other/object") // so that the page asks for no diagnosis of the WebApp
+			p.open(startFailingImagePull(p.f) + "#other/object") // so that the page asks for no diagnosis of the WebApp
 			p.shows("#found .blocked", "cannot pull the image web:1")
 			p.shows("#verdicts", "1 blocked")
 			p.click("#found a")
@@ -214,7 +213,8 @@ func (p livePage) checkPaused() {
 	p.open(url + "#" + p.key("web"))
 
 	p.shows("#found .paused", "paused, with the reason: <b>migration</b>")
-	p.shows("aside", p.key("web")+" is paused", "with the reason: <b>migration</b>")
+	p.shows("aside", p.key("web")+" is paused", "with the reason: <b>migration</b>", "changed in")
+	p.until("no manual trigger", "!document.body.innerText.includes('manual')")
 }
 
 func (p livePage) checkLongList() {
@@ -276,7 +276,10 @@ func startFailingImagePull(f *e2e.Fixture) string {
 	patchPodStatus(f, f.Namespace, "the pod", func(*corev1.Pod) string {
 		return `{"containerStatuses": [{"name": "app", "image": "web:1", "imageID": "", "state": {"waiting": {"reason": "ErrImagePull"}}}]}`
 	})
-	f.PatchDeployment(types.MergePatchType,
-		fmt.Sprintf(`{"status": {"observedGeneration": %d, "replicas": 2, "updatedReplicas": 2}}`, d.Generation), "status")
+	// The Deployment counts no pod, so the WebApp's own status never names the cause.
+	f.PatchDeployment(types.MergePatchType, fmt.Sprintf(`{"status": {"observedGeneration": %d}}`, d.Generation), "status")
+	poll.Eventually(f, "the status of the WebApp", func() error {
+		return e2e.Contains(f.WaitForCondition("Ready", "False RollingOut"), "0 of 2 pods")
+	})
 	return url
 }

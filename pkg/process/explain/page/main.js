@@ -12,6 +12,7 @@ import {keyToSelect, newSelection, state} from './state.js'
 // These pauses are in milliseconds. BenchmarkPage in page_bench_test.go uses the same values.
 const refreshPipeline = poll(updatePipeline, 500)
 const refreshExplanation = poll(updateExplanation, 3000)
+poll(examineNextRow, 1000)
 
 // Responses
 
@@ -53,6 +54,16 @@ async function updateExplanation() {
     selection.error = error
   }
   draw(state)
+}
+
+// examineNextRow asks for the diagnosis of one progressing object in the list, each in its turn.
+// Only such a request looks at the object's pods. The controller remembers what it has found, so
+// the row then agrees with the diagnosis.
+async function examineNextRow() {
+  const rows = state.pipeline?.Objects.filter(d => d.Verdict == 'progressing' && d.Stage == 'status') ?? []
+  if (!rows.length) return
+  const {Key} = rows[state.examined++ % rows.length]
+  await getExplanation(Key).catch(() => null) // updatePipeline reports a controller that is down
 }
 
 // Actions

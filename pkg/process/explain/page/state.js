@@ -21,6 +21,7 @@ export const state = {
   pipeline: null,   // the latest response of debug/pipeline, which pipeline.go defines
   time: Date.now(), // when the controller collected that data, on the browser's clock
   error: null,      // why the latest request for debug/pipeline has failed
+  examined: 0,      // how many rows the page has asked to have examined
   filter: initialFilter,
   selection: newSelection(keyIn(location), wasAutomatic()),
 }
