@@ -31,7 +31,9 @@ const (
 //
 // It lists the pods only if the template lacks the name of a target, which a sidecar that a webhook
 // injects can declare. It does so once for each version of d, because a new pod changes d's status.
-func (c *Controller) checkPorts(ctx context.Context, app *v1alpha1.WebApp, ports resolvedPorts, d *appsv1.Deployment) (status.State, error) {
+func (c *Controller) checkPorts(
+	ctx context.Context, app *v1alpha1.WebApp, ports resolvedPorts, d *appsv1.Deployment,
+) (status.State, error) {
 	if state := shadowedPortState(ports, d); state != (status.State{}) {
 		return state, nil
 	}

@@ -50,7 +50,8 @@ func (f *Fence) checkReadiness(logger klog.Logger) error {
 		if f.accessLog.Failure(err) {
 			logger.Error(err, "Cannot use the Lease, so this process is not ready", "lock", f.Describe())
 		}
-		return fmt.Errorf("this process must be able to get and update the Lease %s, and to create it if it is missing: %w", f.Describe(), err)
+		return fmt.Errorf("this process must be able to get and update the Lease %s, and to create it if it is missing: %w",
+			f.Describe(), err)
 	}
 	f.hasAccess.Store(true)
 	return nil

@@ -33,7 +33,8 @@ func TestMetadataOfASecretDoesNotDependOnItsValues(t *testing.T) {
 			first := apply(set, "one")
 
 			// The last value is applied by a process that has not seen the earlier values.
-			for _, later := range []*corev1.Secret{apply(set, "two"), apply(set, ""), apply(f.startOperator(fieldManager, options), "one")} {
+			secrets := []*corev1.Secret{apply(set, "two"), apply(set, ""), apply(f.startOperator(fieldManager, options), "one")}
+			for _, later := range secrets {
 				if diff := cmp.Diff(first.Annotations, later.Annotations); diff != "" {
 					t.Errorf("annotations (-first value +later value):\n%s", diff)
 				}

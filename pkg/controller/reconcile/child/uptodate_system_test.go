@@ -39,7 +39,8 @@ func TestRememberedResultHidesNoChange(t *testing.T) {
 			}
 			value, shard, isKnown := live.Data["k"], live.Labels[apis.ShardLabel], set.KnowsUpToDate(f.owner, desired)
 			if value != "ours" || shard != wantShard || !isKnown {
-				return fmt.Errorf("got the value %q, the shard %q and remembered %t, want ours, %q and true", value, shard, isKnown, wantShard)
+				return fmt.Errorf("got the value %q, the shard %q and remembered %t, want ours, %q and true",
+					value, shard, isKnown, wantShard)
 			}
 			return nil
 		})

@@ -28,7 +28,8 @@ func TestRecordKeepsItsFormat(t *testing.T) {
 
 func TestSelectReturnsOnlyRecordedPaths(t *testing.T) {
 	in := func(container string, path ...any) fieldpath.Path {
-		return fieldpath.MakePathOrDie(append([]any{"template", "spec", "containers", fieldpath.KeyByFields("name", container)}, path...)...)
+		prefix := []any{"template", "spec", "containers", fieldpath.KeyByFields("name", container)}
+		return fieldpath.MakePathOrDie(append(prefix, path...)...)
 	}
 	port := func(number float64) any { return fieldpath.KeyByFields("containerPort", number, "protocol", "TCP") }
 	recorded := fieldpath.NewSet(in("app"), in("app", "args"), in("app", "ports", port(80), "name"))
