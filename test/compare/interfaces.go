@@ -69,7 +69,7 @@ func compareInterfaces() {
 			table += "\n"
 		}
 	}
-	fmt.Printf("\n### Interfaces, with the seed %d\n\nEach cell shows the median at both sizes, and the growth.\n\n%s", *seed, table)
+	fmt.Printf("\n### Interfaces, with the seed %d\n\nEach cell shows the median at both sizes, and the growth.\n\n%s", *inputSeed, table)
 }
 
 // selectGroups returns the groups in a comma-separated list, or all groups if the list is empty.
@@ -105,8 +105,8 @@ func formatGrowth(usual, large []float64) string {
 }
 
 // randomFor returns the source of the n-th element of an input. It depends only on n and on the
-// flag -seed, so the elements can be created in parallel.
-func randomFor(n int) *rand.Rand { return rand.New(rand.NewPCG(*seed, uint64(n))) }
+// flag -input-seed, so the elements can be created in parallel.
+func randomFor(n int) *rand.Rand { return rand.New(rand.NewPCG(*inputSeed, uint64(n))) }
 
 func (c *cluster) installGatewayAPI() {
 	module := strings.TrimSpace(string(must(exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "sigs.k8s.io/gateway-api").Output())))

@@ -72,7 +72,7 @@ func mustGet(address, path string) []byte {
 // callLibrary returns a function that measures a group of rows with the program in caller/.
 func callLibrary(group string) func(*operator, int, recorder) {
 	return func(o *operator, size int, record recorder) {
-		o.process = o.start("bin/caller", group, fmt.Sprint(size), fmt.Sprint(*rounds), fmt.Sprint(*seed))
+		o.process = o.start("bin/caller", group, fmt.Sprint(size), fmt.Sprint(*rounds), fmt.Sprint(*inputSeed))
 		for results := json.NewDecoder(o.process.stdout); results.More(); {
 			var r struct {
 				Row                        string

@@ -64,7 +64,7 @@ var (
 	shardSize   = flag.Int("shard-size", 120, "shards: number of objects in each of the three shards")
 
 	interfaceRows = flag.String("rows", "", "interfaces: the groups of rows to measure, such as webapps,routes (default: all)")
-	seed          = flag.Uint64("seed", 1, "interfaces: the seed of the random inputs")
+	inputSeed     = flag.Uint64("input-seed", 1, "interfaces: the seed of the random inputs")
 
 	ctx = context.Background()
 )
