@@ -133,8 +133,10 @@ func (p livePage) checkFailingList() {
 		config   *rest.Config
 		resource schema.GroupVersionResource
 	}{
-		`User "nobody" cannot list`:                    {nobody, webapp.Resource},
-		"The CRD webapps.example.com is not installed": {admin, schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "webapps"}},
+		`User "nobody" cannot list`: {nobody, webapp.Resource},
+		"The CRD webapps.example.com is not installed": {
+			admin, schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "webapps"},
+		},
 	} {
 		apps, err := informer.New[*v1alpha1.WebApp](test.config, test.resource, informer.Options{})
 		p.f.Must(err)
