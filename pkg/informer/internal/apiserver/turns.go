@@ -7,8 +7,8 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/informer/internal/ondemand"
 )
 
-// probeTurns lets the Clients of one Connection take turns to probe. Only the Client whose turn it
-// is has a goroutine.
+// probeTurns lets the Clients of one Connection take turns to probe. A Client has a goroutine only
+// during its turn.
 type probeTurns struct {
 	mu      sync.Mutex
 	waiting []*prober // in the order of their next turns
