@@ -378,6 +378,7 @@ func TestOversizedManagedFieldsAreNotParsed(t *testing.T) {
 	entries := live.GetManagedFields()
 	entries[0].FieldsV1 = metav1.NewFieldsV1(`{"f:` + strings.Repeat("x", 512<<10) + `":{}}`)
 	live.SetManagedFields(entries)
+	live.SetResourceVersion(live.GetResourceVersion() + "0") // as after any write
 	mustSucceed(t, f.cached.GetIndexer().Add(live))
 
 	if _, err := f.apply(`{apiVersion: v1, kind: Secret}`); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "524288") {
