@@ -18,12 +18,12 @@ func TestInstallFromARelease(t *testing.T) {
 	e2e.Output(t, exec.Command("make", "-C", dir+"/repository", "release", "VERSION=v0.2.3", "PLATFORMS=linux/"+runtime.GOARCH))
 	e2e.Output(t, e2e.Shell(t, dir, `mv repository/bin/v0.2.3 release && rm -rf repository
 		cd release && sha256sum --check SHA256SUMS && tar -xf image.tar
-		mkdir root && for blob in blobs/sha256/*; do if gzip -t "$blob"; then tar -xzf "$blob" -C root; fi; done`))
+		mkdir rootfs && for blob in blobs/sha256/*; do if gzip -t "$blob"; then tar -xzf "$blob" -C rootfs; fi; done`))
 
 	t.Run("controller and plugin", func(t *testing.T) {
 		f := e2e.NewFixture(t, controlplane.ForTest(t, controlplane.Config{Full: true}))
 		runScript(f, "kubectl apply -f "+dir+"/release/install.yaml")
-		expectControllerAndPluginWork(f, dir+"/release/root/controller", dir+"/release/kubectl-steadwatch"+suffix)
+		expectControllerAndPluginWork(f, dir+"/release/rootfs/controller", dir+"/release/kubectl-steadwatch"+suffix)
 	})
 	t.Run("scaffold", func(t *testing.T) {
 		// The binary must write the same project as "go run" did, so one "make test" covers both.
