@@ -17,9 +17,9 @@ const (
 	restartAnnotation        = "platform.tejo.dev/restartedAt"
 )
 
-// renameRestartAnnotation renames kubectlRestartAnnotation in the desired template of app. If the
-// Deployment has the same value only under kubectl's name, renaming it would replace the pods, so
-// the name stays until the next restart.
+// renameRestartAnnotation renames kubectlRestartAnnotation in the desired template of app. It does
+// not if the Deployment already holds this restart time under kubectl's name alone, because the new
+// name would replace the pods. The annotation is then renamed at the next restart.
 func (c *Controller) renameRestartAnnotation(ctx context.Context, app *v1alpha1.WebApp,
 	template *corev1ac.PodTemplateSpecApplyConfiguration) error {
 	value, found := template.Annotations[kubectlRestartAnnotation]
