@@ -265,6 +265,18 @@ func (p livePage) checkLongList() {
 	p.press(kb.Escape)
 	p.f.Check("the focus after Escape", e2e.Equal(p.eval("document.activeElement.hash"), "#"+key))
 	second.shows("main", "15 of 105", p.key("app-1")+" is blocked")
+
+	// The text "prod/web" also matches preprod/web, which comes first in the list.
+	p.eval(`(send => window.fetch = async (url, options) => {
+		const response = await send(url, options)
+		if (!url.startsWith('debug/pipeline')) return response
+		const pipeline = await response.json()
+		pipeline.Objects = pipeline.Objects.flatMap(d => [{...d, Key: 'pre' + d.Key}, d])
+		return Response.json(pipeline)
+	})(fetch)`)
+	p.find(p.key("app-99"))
+	p.press(kb.Enter)
+	p.until("the typed key to be selected", fmt.Sprintf("location.hash == %q", "#"+p.key("app-99")))
 }
 
 // startFailingImagePull runs a controller with a WebApp whose pod cannot pull its image, and returns the URL of its page.

@@ -84,14 +84,14 @@ function choose(key) {
   $('aside').scrollIntoView({block: 'nearest'})
 }
 
-// chooseBestMatch chooses the object whose name the user has typed, or else the first match. It
-// sends its own request, because the list can still be the one for an earlier text.
+// chooseBestMatch chooses the object whose key or name the user has typed, or else the first match.
+// It sends its own request, because the list can still be the one for an earlier text.
 async function chooseBestMatch() {
   const {filter} = state, typed = filter.find.trim()
   const pipeline = await getPipeline(filter).catch(() => null) // the poll reports the failure
   if (filter != state.filter || !pipeline?.Objects.length) return
-  const name = key => key.split('/').at(-1)
-  choose((pipeline.Objects.find(d => name(d.Key) == name(typed)) ?? pipeline.Objects[0]).Key)
+  const keys = pipeline.Objects.map(d => d.Key), name = key => key.split('/').at(-1)
+  choose(keys.includes(typed) ? typed : keys.find(key => name(key) == name(typed)) ?? keys[0])
 }
 
 function setFilter(change) {
