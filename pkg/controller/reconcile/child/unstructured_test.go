@@ -1,6 +1,7 @@
 package child_test
 
 import (
+	"encoding/json"
 	"strconv"
 	"strings"
 	"testing"
@@ -73,5 +74,17 @@ func TestManyNullLabelsBelowALongKeyTakeLittleMemory(t *testing.T) {
 	}
 	if allocated > 5<<20 {
 		t.Errorf("got %d KiB allocated for a configuration of 70 KiB, want at most 5 MiB", allocated>>10)
+	}
+}
+
+// A json.Decoder with UseNumber returns numbers of this type.
+func TestJSONNumberIsSentAsANumber(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, services)
+	content := parse(t, `{apiVersion: v1, kind: Service}`)
+	content["spec"] = map[string]any{"ports": []any{map[string]any{"port": json.Number("80")}}}
+
+	if _, err := f.set.Apply(t.Context(), f.owner, content); err != nil {
+		t.Errorf("got error %v, want none", err)
 	}
 }
