@@ -94,10 +94,10 @@ func (s *snapshot) diagnoseList() diagnosis {
 // A survey is reused for surveyReuse times as long as it took, so surveys take about 1 % of one
 // core for any number of objects and of open pages. In a process that waits for the CPU, a survey
 // takes far longer than it computes. maxReusePerKey keeps the page of such a process current too:
-// it allows 5 seconds for 10,000 keys.
+// it allows 6 seconds for 10,000 keys.
 const (
 	surveyReuse    = 100
-	maxReusePerKey = 500 * time.Microsecond
+	maxReusePerKey = 600 * time.Microsecond
 )
 
 // sharedSurvey holds the latest survey of one controller. It is safe for concurrent use.

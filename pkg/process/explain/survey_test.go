@@ -29,9 +29,9 @@ func TestSurveyIsReusedInProportionToItsCost(t *testing.T) {
 		if slow == first {
 			t.Error("got the same survey after 100 times its cost, want a new one")
 		}
-		time.Sleep(4 * time.Second)
+		time.Sleep(5 * time.Second)
 		if get(cost) == slow {
-			t.Error("got the survey of a busy process again after 5s, want a new one")
+			t.Error("got the survey of a busy process again after 6s, want a new one")
 		}
 	})
 }
