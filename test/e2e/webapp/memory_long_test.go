@@ -47,7 +47,7 @@ func emptySources(volumes int) string {
 }
 
 // Each WebApp is almost as large as either the API server or the controller allows. SECURITY.md
-// gives the results.
+// gives the limits.
 func TestLargestWebAppsFitTheMemoryLimit(t *testing.T) {
 	const small = `"replicas": 1`
 	labels := func(count int) string { return `"labels": {` + repeat(count, `"#":""`) + `},` }
