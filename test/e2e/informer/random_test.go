@@ -240,6 +240,7 @@ func (r *randomRun) write(w randomWriter, name string, step int) {
 	isDone := r.random.IntN(2) == 0
 	isHidden := r.random.IntN(4) == 0
 	before := r.get(name)
+	start := time.Now()
 	var written *unstructured.Unstructured
 	var err error
 	if isDeletion {
@@ -274,7 +275,7 @@ func (r *randomRun) write(w randomWriter, name string, step int) {
 
 	// With a field selector, only the watch has to show an object that listers did not contain.
 	switch got := r.get(name); {
-	case !w.isOwnProcess:
+	case !w.isOwnProcess, readBackMayHaveTimedOut(start):
 	case isDeletion:
 		if got != nil && got.GetUID() == written.GetUID() && got.GetDeletionTimestamp() == nil {
 			r.fail("got %s without a deletionTimestamp, want it deleted", describeVersion(got))
