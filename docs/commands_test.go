@@ -54,6 +54,7 @@ func TestUnsafeCommandsAreFound(t *testing.T) {
 		"kubectl annotate \\\n  WebApp/web a=b":              "group",
 		`kubectl delete "webapp/$name"`:                      "group",
 		"a=$(kubectl get webapps) && kubectl delete $a":      "group",
+		"ls $(go list -mod=mod -m all)":                      "GOWORK=off",
 		"cd overlay\nkubectl delete -k .":                    "must stop",
 		"kubectl delete pods,aroute":                         "group",
 		"kubectl get pods\nkubectl delete pod a":             "must stop",
@@ -67,10 +68,11 @@ func TestUnsafeCommandsAreFound(t *testing.T) {
 	}
 }
 
-// checkCommands returns an error for each command in a Markdown page that breaks one of three rules:
+// checkCommands returns an error for each command in a Markdown page that breaks one of four rules:
 //
 //   - A block that changes anything names our kinds with their group. This also applies to a command in a sentence.
 //   - A block has no comments.
+//   - A command with -mod=mod also works in a Go workspace.
 //   - A block that deletes anything stops at its first failure.
 func checkCommands(t *testing.T, page string) error {
 	page = strings.ReplaceAll(page, "\\\n", " ")
@@ -85,6 +87,11 @@ func checkCommands(t *testing.T, page string) error {
 		commands := quoted.ReplaceAllString(block[1], "''")
 		if comment.MatchString(commands) {
 			errs = append(errs, fmt.Errorf("move the comment into the text, because zsh takes it for arguments:\n%s", block[1]))
+		}
+		for line := range strings.Lines(block[1]) {
+			if strings.Contains(line, "-mod=mod") && !strings.Contains(line, "GOWORK=off") {
+				errs = append(errs, fmt.Errorf("set GOWORK=off in %q, because a workspace refuses -mod=mod", line))
+			}
 		}
 		if deletion.MatchString(commands) {
 			errs = append(errs, checkStopsAtFirstFailure(t, block[1]))
