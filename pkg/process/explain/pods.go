@@ -18,7 +18,13 @@ import (
 func (r *liveReader) queryPods(ctx context.Context, namespace string,
 	objects map[cache.ObjectName]liveObject) map[cache.ObjectName]liveResult {
 	results := map[cache.ObjectName]liveResult{}
-	clients, _ := r.objectClients() // readObjects has reported any error
+	clients, err := r.objectClients()
+	if err != nil {
+		for key := range objects {
+			results[key] = liveResult{err: err}
+		}
+		return results
+	}
 	client := clients.kube.CoreV1().RESTClient()
 	var scan *podstatus.Scan
 	var scanErr error
