@@ -118,10 +118,11 @@ func (a *attempt[T]) converge(ctx context.Context) (none T, _ error) {
 		return none, err
 	}
 	// If the Set no longer owns the hash or a Secret's value, another writer has changed it. That
-	// is drift, and not a new configuration.
+	// is drift, and not a new configuration. So is the loss of a value that the Set has applied.
 	hasNewHash := a.ownership.Ours.Has(hashPath) && hashOf(a.current) != hashOf(a.desired)
 	outdated := s.outdatedValues(a.desired, a.current)
-	if hasNewHash || slices.ContainsFunc(outdated, a.ownership.Ours.Has) {
+	hasNewValue := slices.ContainsFunc(outdated, a.ownership.Ours.Has) && !a.hasAppliedValues()
+	if hasNewHash || hasNewValue {
 		s.revertLimiter.Forget(a.current.GetUID())
 		return a.write(ctx)
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 	corev1ac "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
@@ -209,5 +211,27 @@ func TestSecretThatAWebhookFillsIsWrittenOnlyForAChange(t *testing.T) {
 		o.editAndWait(setField("/data/password", "dGhlaXJz"))
 		o.applyPassword("another")
 		expectEvent(t, o.recorder, "Reverted", "intruder")
+	}
+}
+
+// An apply of stringData changes a value, but leaves that value's field with its earlier manager.
+func TestFightWithAnApplierOfStringDataBacksOff(t *testing.T) {
+	t.Parallel()
+	const manifest = `{apiVersion: v1, kind: Secret, stringData: {password: ours}}`
+	f := newFixture(t, secrets)
+	_, err := f.apply(manifest)
+
+	for n := 0; n < 10 && err == nil; n++ {
+		f.patch(types.ApplyPatchType, `{apiVersion: v1, kind: Secret, metadata: {name: x}, stringData: {password: theirs}}`)
+		_, err = f.apply(manifest)
+	}
+
+	if !child.IsContested(err) {
+		t.Fatalf("got the error %v after 10 edits, want a contested field", err)
+	}
+	// A new value does not wait for the backoff.
+	applied := f.mustApply(`{apiVersion: v1, kind: Secret, data: {password: bmV3}}`)
+	if got, _, _ := unstructured.NestedString(applied.Object, "data", "password"); got != "bmV3" {
+		t.Errorf("got the password %q, want the new one", got)
 	}
 }
