@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child/internal/managedfields"
@@ -127,8 +128,8 @@ func (a *attempt[T]) converge(ctx context.Context) (none T, _ error) {
 		return a.write(ctx)
 	}
 	if isSecret(a.desired) && len(outdated) == 0 {
-		_, isMutated := s.recallValues(a.desired, a.current)
-		a.rememberValues(a.current, isMutated) // so that new values need no read
+		_, mutated := s.recallValues(a.desired, a.current)
+		a.rememberValues(a.current, mutated) // so that new values need no read
 	}
 	return a.revert(ctx)
 }
@@ -172,7 +173,7 @@ func (a *attempt[T]) send(ctx context.Context) (T, error) {
 	})
 	if err == nil {
 		klog.FromContext(ctx).V(2).Info("Applied child", "resource", s.resource.String(), "child", klog.KObj(child))
-		a.rememberValues(child, len(differingValues(a.desired, child)) > 0)
+		a.rememberValues(child, fieldpath.NewSet(differingValues(a.desired, child)...))
 	} else if !writes.IsRefusal(err) && !apierrors.IsConflict(err) {
 		s.appliedValues.Remove(secretKey(a.desired)) // the request may have succeeded
 	}

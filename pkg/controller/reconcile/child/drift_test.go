@@ -314,3 +314,19 @@ func TestOnlyRevertsThatChangeTheChildCount(t *testing.T) {
 		})
 	}
 }
+
+// An apply of stringData changes a value, but leaves that value's field with its earlier manager.
+func TestValueOfASecretIsRevertedBesideOneThatAWebhookFills(t *testing.T) {
+	const manifest = `{apiVersion: v1, kind: Secret, data: {user: b3Vycw==, password: eA==}}`
+	filled := newChild(t, manifest, managedBy(ours(`{f:data: {f:user: {}, f:password: {}}}`)))
+	filled.Object["data"] = parseYAML(`{user: b3Vycw==, password: ZmlsbGVk}`)
+	f := newDriftFixture(t, filled)
+	mustSucceed(t, f.cached.GetIndexer().Delete(filled))
+	mustSucceed(t, f.apply(manifest, call{request: applyCreate, response: filled}))
+
+	edited := changed(filled, atVersion("8"))
+	edited.Object["data"] = parseYAML(`{user: dGhlaXJz, password: ZmlsbGVk}`)
+	f.cache(edited)
+
+	mustSucceed(t, f.apply(manifest, call{request: get, response: edited}, call{request: applyVersion8}))
+}
