@@ -164,3 +164,50 @@ func TestHangingReadsHaveOneDeadline(t *testing.T) {
 		}
 	})
 }
+
+func TestNamespacesAreStreamedInOrderWithOneListEach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const namespaces, appsEach = 10, 3
+		s := setup{live: map[string]any{}}
+		var subjects []subject
+		var want []string
+		var lists atomic.Int32
+		for n := range namespaces * appsEach {
+			app := webApp(fmt.Sprint("web-", n), notReady)
+			app.Namespace = fmt.Sprint("team-", n/appsEach)
+			key := cache.MetaObjectToName(app)
+			s.cached, subjects, want = append(s.cached, app), append(subjects, subject{key, "5", true}), append(want, key.String())
+			s.live["/api/v1/namespaces/"+app.Namespace+"/pods"] = func() any {
+				if lists.Add(1); n/appsEach == namespaces-1 {
+					return noResponse{}
+				}
+				return podList()
+			}
+		}
+		f := start(t, s)
+		request, err := json.Marshal(subjects)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response := httptest.NewRecorder()
+
+		go f.handler.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/debug/explain",
+			bytes.NewReader(request)))
+		synctest.Wait()
+
+		var got []string
+		for line := range strings.Lines(response.Body.String()) {
+			var e explanation
+			if err := json.Unmarshal([]byte(line), &e); err != nil {
+				t.Fatalf("got the line %q: %v", line, err)
+			}
+			got = append(got, e.Key)
+		}
+		if want = want[:len(want)-appsEach]; !slices.Equal(got, want) || !response.Flushed {
+			t.Errorf("while the last namespace hangs, got %q (flushed: %t), want %q", got, response.Flushed, want)
+		}
+		if got := lists.Load(); got != namespaces {
+			t.Errorf("got %d lists of pods, want one for each of the %d namespaces", got, namespaces)
+		}
+	})
+}
