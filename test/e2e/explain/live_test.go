@@ -47,6 +47,8 @@ func TestLivePage(t *testing.T) {
 		{"the diagnosis and its button", livePage.checkDiagnosis},
 		{"the automatic selection", livePage.checkAutomaticSelection},
 		{"a paused object", livePage.checkPaused},
+		{"a standby", livePage.checkStandby},
+		{"a pod starts slowly", livePage.checkSlowStart},
 		{"a long list", livePage.checkLongList},
 		{"the search, the address and the layout", livePage.checkNavigation},
 		{"a pod cannot pull its image", func(p livePage) {
@@ -228,6 +230,32 @@ func (p livePage) checkPaused() {
 	p.until("no manual trigger", "!document.body.innerText.includes('manual')")
 }
 
+func (p livePage) checkStandby() {
+	p.f.RunBinary(p.f.ControlPlane.KubeconfigFile(), e2e.LongLeaseFlag)
+	p.f.WaitForNewLeader("")
+	url := "http://" + p.f.RunBinary(p.f.ControlPlane.KubeconfigFile(), e2e.LongLeaseFlag).DebugAddress + "/"
+	p.f.CreateApp()
+	p.f.WaitForResponse(url+"debug/pipeline", p.key("web"))
+	p.open(url + "#" + p.key("web"))
+
+	p.shows("aside", "this process is a standby")
+	p.click("#run")
+	p.shows("#run-result", "Cannot enqueue "+p.key("web")+": this process is a standby", "Ask the leader.")
+}
+
+// checkSlowStart waits until the status names the pod, which takes the controller 20 seconds.
+func (p livePage) checkSlowStart() {
+	url, _ := runController(p.f)
+	d := createAppWithWaitingPod(p.f, "ContainerCreating")
+	const status = `{"status": {"observedGeneration": %d, "replicas": 2, "updatedReplicas": 2}}`
+	p.f.PatchDeployment(types.MergePatchType, fmt.Sprintf(status, d.Generation), "status")
+	p.f.WaitForCondition("Ready", "False PodNotReady")
+	p.open(url + "#" + p.key("web"))
+
+	p.shows("#verdicts", "1 progressing")
+	p.shows("aside", p.key("web")+" is progressing", "web-1")
+}
+
 func (p livePage) checkLongList() {
 	const long = "app-with-a-name-that-is-far-longer-than-its-column"
 	url, _ := runController(p.f)
@@ -279,18 +307,25 @@ func (p livePage) checkLongList() {
 // startFailingImagePull runs a controller with a WebApp whose pod cannot pull its image, and returns the URL of its page.
 func startFailingImagePull(f *e2e.Fixture) string {
 	url, _ := runController(f)
-	f.CreateApp()
-	d := f.WaitForDeployment("the Deployment", e2e.Exists[*appsv1.Deployment])
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "web-1", Labels: d.Spec.Template.Labels}, Spec: d.Spec.Template.Spec}
-	_, err := f.Kube.CoreV1().Pods(f.Namespace).Create(f.Context(), pod, metav1.CreateOptions{})
-	f.Must(err)
-	patchPodStatus(f, f.Namespace, "the pod", func(*corev1.Pod) string {
-		return `{"containerStatuses": [{"name": "app", "image": "web:1", "imageID": "", "state": {"waiting": {"reason": "ErrImagePull"}}}]}`
-	})
+	d := createAppWithWaitingPod(f, "ErrImagePull")
 	// The Deployment counts no pod, so the WebApp's own status never names the cause.
 	f.PatchDeployment(types.MergePatchType, fmt.Sprintf(`{"status": {"observedGeneration": %d}}`, d.Generation), "status")
 	poll.Eventually(f, "the status of the WebApp", func() error {
 		return e2e.Contains(f.WaitForCondition("Ready", "False RollingOut"), "0 of 2 pods")
 	})
 	return url
+}
+
+// createAppWithWaitingPod creates the WebApp, and a pod whose container waits for the given reason.
+func createAppWithWaitingPod(f *e2e.Fixture, reason string) *appsv1.Deployment {
+	f.CreateApp()
+	d := f.WaitForDeployment("the Deployment", e2e.Exists[*appsv1.Deployment])
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "web-1", Labels: d.Spec.Template.Labels}, Spec: d.Spec.Template.Spec}
+	_, err := f.Kube.CoreV1().Pods(f.Namespace).Create(f.Context(), pod, metav1.CreateOptions{})
+	f.Must(err)
+	patchPodStatus(f, f.Namespace, "the pod", func(*corev1.Pod) string {
+		const status = `{"containerStatuses": [{"name": "app", "image": "web:1", "imageID": "", "state": {"waiting": {"reason": %q}}}]}`
+		return fmt.Sprintf(status, reason)
+	})
+	return d
 }
