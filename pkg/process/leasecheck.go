@@ -31,13 +31,17 @@ const (
 // process's Lease. Whether that Lease is held does not matter, because its controller might be
 // restarting. Call CheckLeaseNamespace before the election starts.
 //
-// It sends no request if the process runs in a pod, if o.LeaderElectionNamespace was chosen, or if
-// the election is disabled. If the process may not list Leases in all namespaces, it logs that and
-// returns nil. It retries after any other failure, and returns the error of ctx if ctx ends first.
+// It sends no request if the process is installed, if o.LeaderElectionNamespace was chosen, or if
+// the election is disabled. A process in a pod counts as installed, unless the environment has
+// STEADWATCH_LOCAL_RUN=true. "make run" sets that variable, because a workspace can be a pod too.
+//
+// If the process may not list Leases in all namespaces, CheckLeaseNamespace logs that and returns
+// nil. It retries after any other failure, and returns the error of ctx if ctx ends first.
 func (o *Options) CheckLeaseNamespace(ctx context.Context, config *rest.Config) error {
 	isChosen := o.LeaderElectionNamespace != "" && o.LeaderElectionNamespace != o.defaultLeaseNamespace
 	isInPod := os.Getenv("KUBERNETES_SERVICE_HOST") != "" // the kubelet sets it in every container
-	if o.DisableLeaderElection || isChosen || isInPod {
+	isInstalled := isInPod && os.Getenv("STEADWATCH_LOCAL_RUN") != "true"
+	if o.DisableLeaderElection || isChosen || isInstalled {
 		return nil
 	}
 	client, err := election.NewLeaseClient(config, metav1.NamespaceAll)

@@ -47,6 +47,7 @@ func TestCheckLeaseNamespace(t *testing.T) {
 		name            string
 		installed, args string // the flags of the installed process and of this one
 		serviceHost     string
+		localRun        string
 		want            string
 	}{
 		{name: "the same objects", want: share},
@@ -57,9 +58,11 @@ func TestCheckLeaseNamespace(t *testing.T) {
 		{name: "the flag names the kubeconfig's namespace", args: "--leader-election-namespace=dev"},
 		{name: "no election", args: "--leader-elect=false"},
 		{name: "in a pod", serviceHost: "set"},
+		{name: "in a workspace that is a pod", serviceHost: "set", localRun: "true", want: share},
 	}
 	for _, test := range tests {
 		t.Setenv("KUBERNETES_SERVICE_HOST", test.serviceHost)
+		t.Setenv("STEADWATCH_LOCAL_RUN", test.localRun)
 		testapi.RunInBubble(t, test.name, func(t *testing.T) {
 			server := testapi.NewServer()
 			putLease(t, server, "system", strings.Fields(test.installed)...)

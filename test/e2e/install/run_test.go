@@ -86,3 +86,14 @@ func TestMakeRunDoesNotLeadBesideAnInstallation(t *testing.T) {
 		run(project, flag, 0)
 	}
 }
+
+// Without a kubeconfig, a workspace that is a pod reaches its cluster only through the kubelet's variables.
+func TestMakeRunKeepsTheInClusterConfig(t *testing.T) {
+	t.Parallel()
+	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	for project := range runProjects {
+		command := makeRun(f, project, "printenv", "KUBERNETES_SERVICE_HOST STEADWATCH_LOCAL_RUN")
+		command.Env = append(command.Env, "MAKEFLAGS=KUBECTL=true") // the shared control plane keeps its CRDs
+		f.Check(project, e2e.Equal(string(e2e.Output(t, command)), "pod.invalid\ntrue\n"))
+	}
+}
