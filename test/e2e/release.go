@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bytes"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -15,7 +14,7 @@ const (
 	// FirstRelease stored the oldest objects that the current controller must take over.
 	FirstRelease Release = "d86c6fde55d9139a2f4b97739e2a8aebbd0b86e5"
 	// LatestRelease is also the release whose programs must work with the current library.
-	LatestRelease Release = "9058dec7a39ff9d2e2514e51f41d328a3d0c8564"
+	LatestRelease Release = "68329766b76f3cbe085ed2784823f8f419d57abd"
 )
 
 // String returns the abbreviated hash of the commit.
@@ -36,21 +35,27 @@ func (r Release) Source(t *testing.T) (dir string) {
 	return dir
 }
 
-// ControllerBinary returns the path of the release's cmd/controller. The source never changes, so
-// the binary is built only if an earlier run has not left it in bin/e2e.
-func (r Release) ControllerBinary(t *testing.T) string {
+// Dependencies selects the versions of the modules with which a release is built.
+type Dependencies string
+
+const (
+	// ReleasedDependencies are the versions in the release's go.mod. If they differ from the
+	// current versions, client-go is compiled again, which takes minutes.
+	ReleasedDependencies Dependencies = "released"
+	// CurrentDependencies are the versions in this checkout's go.mod.
+	CurrentDependencies Dependencies = "current"
+)
+
+// ControllerBinary builds the release's cmd/controller, and returns the path of the binary.
+func (r Release) ControllerBinary(t *testing.T, dependencies Dependencies) string {
 	t.Helper()
-	name := "controller-" + string(r)
-	unlock, err := lock(name)
-	if err != nil {
-		t.Fatal(err)
+	source := r.Source(t)
+	if dependencies == CurrentDependencies {
+		require := Shell(t, source, `go mod edit $(awk '$2 ~ /^v[0-9]/ { print "-require=" $1 "@" $2 }' "$ROOT/go.mod")
+			cat "$ROOT/go.sum" >>go.sum`)
+		require.Env = append(require.Env, "ROOT="+Root(t))
+		Output(t, require)
 	}
-	defer unlock()
-	file := filepath.Join(Root(t), "bin/e2e", name)
-	if _, err := os.Stat(file); err != nil {
-		build := Shell(t, r.Source(t), `go build -buildvcs=false -ldflags="-s -w" -o "$OUT.new" ./cmd/controller && mv "$OUT.new" "$OUT"`)
-		build.Env = append(build.Env, "OUT="+file)
-		Output(t, build)
-	}
-	return file
+	Output(t, Shell(t, source, `go build -mod=mod -buildvcs=false -ldflags="-s -w" -o controller ./cmd/controller`))
+	return filepath.Join(source, "controller")
 }

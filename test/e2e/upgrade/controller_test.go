@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
@@ -26,13 +25,18 @@ type release struct {
 }
 
 func TestControllerTakesOverWhatEachReleaseStored(t *testing.T) {
+	testTakeovers(t, e2e.CurrentDependencies)
+}
+
+func testTakeovers(t *testing.T, dependencies e2e.Dependencies) {
+	t.Parallel()
 	for _, r := range []release{
 		{commit: e2e.FirstRelease, files: []string{"testdata/objects.yaml"}, webApps: 6},
 		{commit: e2e.LatestRelease, files: []string{"testdata/objects.yaml", "testdata/latest.yaml"}, webApps: 11},
 	} {
 		t.Run(r.commit.String(), func(t *testing.T) {
 			t.Parallel()
-			testTakeover(t, r)
+			testTakeover(t, r, r.commit.ControllerBinary(t, dependencies))
 		})
 	}
 }
@@ -40,10 +44,9 @@ func TestControllerTakesOverWhatEachReleaseStored(t *testing.T) {
 // The released controller writes the children of the same WebApps and routes in three namespaces.
 // While no controller runs, the owners in one namespace are deleted with --cascade=orphan and created
 // again, and another namespace is restored from a backup. The current controller then takes over.
-func testTakeover(t *testing.T, r release) {
-	source := r.commit.Source(t)
-	released, current := r.commit.ControllerBinary(t), e2e.ControllerBinary(t)
-	c := newCluster(t, source, r.files, "kept", "orphaned", "restored")
+func testTakeover(t *testing.T, r release, released string) {
+	current := e2e.ControllerBinary(t)
+	c := newCluster(t, r.commit.Source(t), r.files, "kept", "orphaned", "restored")
 
 	p := c.start(released)
 	c.waitForOwners()
@@ -60,7 +63,6 @@ func testTakeover(t *testing.T, r release) {
 
 	t.Log("Upgrade the CRDs and the controller.")
 	c.applyCRDs(e2e.Root(t))
-	c.shortenMistakenHooks(stored)
 	c.expectTakeover(current, stored)
 	if r.commit == e2e.LatestRelease {
 		c.expectUnchanged("kept", stored)
@@ -76,28 +78,6 @@ func testTakeover(t *testing.T, r release) {
 	t.Log("Orphan the children that the current controller has taken over.")
 	c.orphan("kept")
 	c.expectTakeover(current, stored)
-}
-
-// hasMistakenHook reports whether k is a Deployment whose pods the upgrade has to replace.
-func hasMistakenHook(k key) bool { return k.resource == deployments && k.name == "outlived" }
-
-// shortenMistakenHooks turns the stored children into the expected ones. The only difference is the
-// preStop hook that the latest release has copied from a sidecar to the application.
-func (c *cluster) shortenMistakenHooks(stored map[key]object) {
-	c.Helper()
-	for k, o := range stored {
-		if !hasMistakenHook(k) {
-			continue
-		}
-		containers, _, err := unstructured.NestedFieldNoCopy(o.Object, "spec", "template", "spec", "containers")
-		c.Must(err)
-		app := containers.([]any)[0].(map[string]any)
-		c.Check("the released hook", e2e.Equal(e2e.ToJSON(app["lifecycle"]), `{"preStop":{"sleep":{"seconds":30}}}`))
-		c.Must(unstructured.SetNestedField(app, int64(5), "lifecycle", "preStop", "sleep", "seconds"))
-		annotations := o.GetAnnotations()
-		delete(annotations, hashAnnotation)
-		o.SetAnnotations(annotations)
-	}
 }
 
 // expectTakeover runs a controller until it has reconciled every owner at least twice. Each child
@@ -170,11 +150,11 @@ func (c *cluster) expectAnnotations(k key, stored, got, owner object) {
 }
 
 // expectUnchanged checks that the children in a namespace are exactly as they were stored, including
-// their managedFields and their resourceVersion. It skips the Deployments that get another hook.
+// their managedFields and their resourceVersion.
 func (c *cluster) expectUnchanged(namespace string, stored map[key]object) {
 	c.Helper()
 	for k, got := range c.list(childResources...) {
-		if diff := cmp.Diff(stored[k], got); k.namespace == namespace && !hasMistakenHook(k) && diff != "" {
+		if diff := cmp.Diff(stored[k], got); k.namespace == namespace && diff != "" {
 			c.Errorf("%v (-released +current):\n%s", k, diff)
 		}
 	}

@@ -25,7 +25,7 @@ spec:
         ports: [{name: proxy, containerPort: 4180}]
         lifecycle: {preStop: {sleep: {seconds: 10}}}
 ---
-# The latest release makes the application sleep as long as the sidecar, which is to outlive it.
+# The sidecar is to outlive the application, so the application does not get its sleep.
 apiVersion: platform.tejo.dev/v1alpha1
 kind: WebApp
 metadata: {name: outlived}
