@@ -6,11 +6,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"time"
 )
 
@@ -41,24 +39,14 @@ func (b *batch) next(ctx context.Context) (explanation string, _ error) {
 }
 
 // start sets b.read.
-func (b *batch) start(ctx context.Context) error {
-	b.read = func(ctx context.Context) (string, error) {
-		return b.leaders.query(ctx, b.lease, "explain", url.Values{"kind": {b.kind}, "key": {b.objects[0].key()}})
-	}
+func (b *batch) start(ctx context.Context) (err error) {
 	if len(b.objects) == 1 {
+		b.read = func(ctx context.Context) (string, error) {
+			return b.leaders.query(ctx, b.lease, "explain", url.Values{"kind": {b.kind}, "key": {b.objects[0].key()}})
+		}
 		return nil
 	}
-	// Try without objects first. A server that refuses a large request resets the connection,
-	// which ends the port forwarding.
-	_, err := b.post(ctx, nil)
-	if refusal, ok := errors.AsType[*statusError](err); ok && refusal.code == http.StatusMethodNotAllowed {
-		fmt.Fprintln(os.Stderr, "The controller is older than this plugin, and explains only one object at a time, which is slow.")
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	b.read, err = b.post(ctx, b.objects)
+	b.read, err = b.post(ctx)
 	return err
 }
 
@@ -69,10 +57,10 @@ type subject struct {
 	HasSelector                      bool
 }
 
-// post requests the explanations of objects. Each call of the result reads one of them.
-func (b *batch) post(ctx context.Context, objects []object) (read func(context.Context) (string, error), _ error) {
-	subjects := make([]subject, len(objects))
-	for n, o := range objects {
+// post requests the explanations of b.objects. Each call of the result reads one of them.
+func (b *batch) post(ctx context.Context) (read func(context.Context) (string, error), _ error) {
+	subjects := make([]subject, len(b.objects))
+	for n, o := range b.objects {
 		subjects[n] = subject{o.Metadata.Namespace, o.Metadata.Name, o.Metadata.ResourceVersion, o.Status.Selector != ""}
 	}
 	request, err := json.Marshal(subjects)

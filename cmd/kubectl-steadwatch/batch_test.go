@@ -45,22 +45,43 @@ esac`+clusterWithARole, "explain", "roles")
 	return command, stderr
 }
 
-func TestKindIsExplainedByThisReleaseAndThePreviousOne(t *testing.T) {
-	explain := func(key string) string { return "converged: " + key + "\n" }
-	previous := http.NewServeMux()
-	previous.HandleFunc("GET /debug/explain", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, explain(r.FormValue("key"))) })
+func TestEachObjectOfAKindIsExplained(t *testing.T) {
 	var want strings.Builder
 	for n := 1; n <= 1000; n++ {
 		fmt.Fprintf(&want, "==> r%d <==\nconverged: r%[1]d\n", n)
 	}
-	for isOlder, leader := range map[bool]http.Handler{false: explainEach(explain), true: previous} {
-		command, stderr := explainRoles(t, leader, "")
+	command, stderr := explainRoles(t, explainEach(func(key string) string { return "converged: " + key + "\n" }), "")
 
-		out, err := command.Output()
+	out, err := command.Output()
 
-		if err != nil || string(out) != want.String() || strings.Contains(stderr.String(), "older than this plugin") != isOlder {
-			t.Errorf("older: %t: got the error %v, the messages %q and the output %.200q, want each Role", isOlder, err, stderr, out)
+	if err != nil || string(out) != want.String() || stderr.Len() > 0 {
+		t.Errorf("got the error %v, the messages %q and the output %.200q, want each Role", err, stderr, out)
+	}
+}
+
+// A server resets the connection if it closes it with unread data, so the leader must receive no body.
+func TestOlderControllerIsNamedAndGetsNoBody(t *testing.T) {
+	unread := make(chan int64, 1)
+	command, stderr := explainRoles(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		connection, stream, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			t.Error(err)
+			return
 		}
+		defer connection.Close()
+		fmt.Fprint(connection, "HTTP/1.1 405 Method Not Allowed\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+		size, _ := io.Copy(io.Discard, stream) // ends when the plugin closes the connection
+		unread <- size
+	}), "")
+
+	err := command.Run()
+
+	const want = "r1 and 999 more: the controller is older than this plugin: upgrade the controller"
+	if command.ProcessState.ExitCode() != exitUnknown || !strings.Contains(stderr.String(), want) {
+		t.Fatalf("got %v and the messages %.400q, want the exit code 2 and %q", err, stderr, want)
+	}
+	if got := <-unread; got > 0 {
+		t.Errorf("the leader got a body of %d bytes, want none", got)
 	}
 }
 
@@ -121,7 +142,7 @@ func TestShardsOfOneLeaderShareARequestWithTheVersions(t *testing.T) {
 	leader := func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // the comparison fails after an error
 		var subjects []subject
-		if json.Unmarshal(body, &subjects) == nil && len(subjects) > 0 {
+		if json.Unmarshal(body, &subjects) == nil {
 			requests <- subjects
 		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
@@ -133,7 +154,7 @@ func TestShardsOfOneLeaderShareARequestWithTheVersions(t *testing.T) {
 	command, stderr := explainRoles(t, http.HandlerFunc(leader), `case "$*" in get*roles*) echo '`+list+`'; exit;; esac`)
 
 	if err := command.Run(); err != nil || len(requests) != 1 {
-		t.Fatalf("got the error %v, the messages %q and %d requests with objects, want one", err, stderr, len(requests))
+		t.Fatalf("got the error %v, the messages %q and %d requests, want one", err, stderr, len(requests))
 	}
 	if got, want := <-requests, []subject{{"prod", "a", "7", true}, {"prod", "b", "7", false}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
