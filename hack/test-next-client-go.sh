@@ -6,9 +6,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 version=v0.38.0
-toolchain=go1.27.3
 
-# Build the control plane first, with the usual Go version. It is cached outside the working tree.
+# Build the control plane first, with the usual client-go. It is cached outside the working tree.
 hack/goenv.sh go run ./cmd/controlplane build-for-tests
 
 copy=$(mktemp -d)
@@ -19,7 +18,6 @@ git ls-files -z --cached --others --exclude-standard |
     if [ -e "$file" ] || [ -L "$file" ]; then printf '%s\0' "$file"; fi
   done | tar -c -f - --null -T - | tar -x -f - -C "$copy"
 cd "$copy"
-export GOTOOLCHAIN=$toolchain
 go get "k8s.io/api@$version" "k8s.io/apimachinery@$version" "k8s.io/client-go@$version"
 # This test reads client-go's schema, so it needs client-go's major version of structured-merge-diff.
 perl -pi -e 's{/v6/(schema|typed)"}{/v7/$1"}' pkg/controller/reconcile/child/listkeys_test.go
