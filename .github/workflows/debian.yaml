@@ -19,7 +19,7 @@ jobs:
       image: golang:1.27-bookworm # .ci/setup.sh installs Debian packages
       options: --privileged --init # TestImage runs a container
     steps:
-    - uses: actions/checkout@v5
+    - uses: actions/checkout@v7
       with:
         persist-credentials: false
         fetch-depth: 0 # test/e2e/upgrade builds the released commits
@@ -28,7 +28,7 @@ jobs:
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
-    - uses: actions/cache@v5
+    - uses: actions/cache@v6
       with:
         path: |
           /go/pkg/mod
