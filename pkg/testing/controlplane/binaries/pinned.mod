@@ -205,7 +205,7 @@ require (
 	k8s.io/kube-scheduler v0.0.0 // indirect
 	k8s.io/kubectl v0.0.0 // indirect
 	k8s.io/kubelet v0.37.4 // indirect
-	k8s.io/kubernetes v1.37.3 // indirect
+	k8s.io/kubernetes v1.37.4 // indirect
 	k8s.io/metrics v0.37.4 // indirect
 	k8s.io/mount-utils v0.0.0 // indirect
 	k8s.io/pod-security-admission v0.0.0 // indirect
@@ -237,7 +237,7 @@ replace (
 	k8s.io/controller-manager => k8s.io/controller-manager v0.37.4
 	k8s.io/cri-api => k8s.io/cri-api v0.37.4
 	k8s.io/cri-client => k8s.io/cri-client v0.37.4
-	k8s.io/cri-streaming => k8s.io/cri-streaming v0.37.3
+	k8s.io/cri-streaming => k8s.io/cri-streaming v0.37.4
 	k8s.io/csi-translation-lib => k8s.io/csi-translation-lib v0.37.4
 	k8s.io/dynamic-resource-allocation => k8s.io/dynamic-resource-allocation v0.37.4
 	k8s.io/endpointslice => k8s.io/endpointslice v0.37.4
@@ -252,6 +252,6 @@ replace (
 	k8s.io/metrics => k8s.io/metrics v0.37.4
 	k8s.io/mount-utils => k8s.io/mount-utils v0.37.4
 	k8s.io/pod-security-admission => k8s.io/pod-security-admission v0.37.4
-	k8s.io/sample-apiserver => k8s.io/sample-apiserver v0.37.3
+	k8s.io/sample-apiserver => k8s.io/sample-apiserver v0.37.4
 	k8s.io/streaming => k8s.io/streaming v0.37.4
 )
