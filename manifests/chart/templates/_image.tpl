@@ -12,22 +12,11 @@
 "true" if the value image is the default of an earlier chart, and nothing otherwise.
 
 A chart without valuesVersion has its image in values.yaml. "helm upgrade --reuse-values" merges that file with the user's values, and
-a template cannot separate them. The default is therefore recognized by its form: the image of a clone, or an earlier release with its
-digest. In another repository, such a release can be a mirror or the user's own build, so the upgrade fails.
+a template cannot separate them. The default is therefore recognized by its value.
 */}}
 {{- define "steadwatch.inheritsImage" -}}
-{{- if not (hasKey .Values "valuesVersion") }}
-  {{- $repository := .Values.image.repository | default "" }}
-  {{- $tag := .Values.image.tag | default "" }}
-  {{- $version := regexFind `^v\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?@` $tag | trimSuffix "@" }}
-  {{- if and (eq $repository "registry.example/steadwatch/controller") (eq $tag "dev") }}
-    {{- true }}
-  {{- else if and $version (lt ((semver $version).Compare (semver .Chart.Version)) 0) }}
-    {{- if ne $repository (index .Chart.Annotations "steadwatch.tejo.dev/image-repository") }}
-      {{- fail (printf "image.tag: %s can be your value or the default of the installed chart: %s" $tag
-        "replace --reuse-values with --reset-then-reuse-values, which keeps only your values") }}
-    {{- end }}
-    {{- true }}
-  {{- end }}
+{{- $image := printf "%v:%v" .Values.image.repository .Values.image.tag }}
+{{- if and (not (hasKey .Values "valuesVersion")) (eq $image "registry.example/steadwatch/controller:dev") }}
+  {{- true }}
 {{- end }}
 {{- end }}

@@ -48,7 +48,7 @@ func packageChart(t *testing.T, checkout, version string) string {
 func TestChartUpgradeMatchesAFreshInstallation(t *testing.T) {
 	t.Parallel()
 	root, latestSource := e2e.Root(t), e2e.LatestRelease.Source(t)
-	first, latest := packageChart(t, e2e.FirstRelease.Source(t), "v0.8.0"), packageChart(t, latestSource, "v0.9.0")
+	first, latest := e2e.FirstRelease.Source(t)+"/manifests/chart", packageChart(t, latestSource, "v0.9.0")
 	current, next := packageChart(t, root, "v0.10.0-rc.1"), packageChart(t, root, "v0.10.0")
 	nextImage := releaseRepository + ":" + pinnedTag("v0.10.0")
 
@@ -64,7 +64,6 @@ func TestChartUpgradeMatchesAFreshInstallation(t *testing.T) {
 		charts          []string // the first is installed, and the others are upgrades
 		values, upgrade string
 		wantImage       string // the default is nextImage
-		wantRefusal     bool   // the upgrade must ask for the guide's flag, and then succeed with it
 	}{
 		"reuse":                     {charts: []string{current, next}, values: "replicas=3", upgrade: reuse},
 		"reuse from the latest":     {charts: []string{latest, current, next}, values: "replicas=3", upgrade: reuse},
@@ -72,13 +71,14 @@ func TestChartUpgradeMatchesAFreshInstallation(t *testing.T) {
 		"reuse from a clone":        {charts: []string{latestSource + "/manifests/chart", next}, upgrade: reuse},
 		"no flag":                   {charts: []string{latest, next}, upgrade: plain},
 		"the guide's command":       {charts: []string{latest, next}, values: "replicas=3", upgrade: guide},
-		"own tag from the latest":   {[]string{latest, next}, "image.tag=v0.9.0", reuse, releaseRepository + ":v0.9.0", false},
-		"own image from the latest": {[]string{latest, next}, "image.repository=a.b/c,image.tag=d", reuse, "a.b/c:d", false},
+		"own tag from the latest":   {[]string{latest, next}, "image.tag=v0.9.0", reuse, releaseRepository + ":v0.9.0"},
+		"own image from the latest": {[]string{latest, next}, "image.repository=a.b/c,image.tag=d", reuse, "a.b/c:d"},
+		"own image from the first":  {[]string{first, next}, "image.repository=a.b/c,image.tag=d", reuse, "a.b/c:d"},
 		"own pinned tag": {
-			[]string{current, next}, "image.tag=" + pinnedTag("v0.9.0"), reuse, releaseRepository + ":" + pinnedTag("v0.9.0"), false,
+			[]string{current, next}, "image.tag=" + pinnedTag("v0.9.0"), reuse, releaseRepository + ":" + pinnedTag("v0.9.0"),
 		},
-		"mirror":                 {[]string{current, next}, "image.repository=a.b/c", reuse, "a.b/c:" + pinnedTag("v0.10.0"), false},
-		"mirror from the latest": {[]string{latest, next}, "image.repository=a.b/c", reuse, "a.b/c:" + pinnedTag("v0.10.0"), true},
+		"mirror":                 {[]string{current, next}, "image.repository=a.b/c", reuse, "a.b/c:" + pinnedTag("v0.10.0")},
+		"mirror from the latest": {[]string{latest, next}, "image.repository=a.b/c", reuse, "a.b/c:" + pinnedTag("v0.10.0")},
 	}
 
 	for _, major := range []string{"3", "4"} {
@@ -103,13 +103,7 @@ func TestChartUpgradeMatchesAFreshInstallation(t *testing.T) {
 
 					runScript(f, script(test.charts[0], install+values))
 					for _, chart := range test.charts[1:] {
-						upgrade := test.upgrade
-						if test.wantRefusal {
-							output, _ := shellCommand(f, script(chart, upgrade)).CombinedOutput()
-							f.Check("the refusal", e2e.Contains(string(output), "UPGRADE FAILED", "with --reset-then-reuse-values"))
-							upgrade = guide
-						}
-						runScript(f, script(chart, upgrade))
+						runScript(f, script(chart, test.upgrade))
 					}
 
 					fresh := runScript(f, script(next, `helm template steadwatch "$CHART" -n steadwatch-system`+withoutCRDs+values))
