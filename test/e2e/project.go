@@ -1,12 +1,22 @@
 package e2e
 
 import (
+	"errors"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
+
+var generatorPrograms = []*program{
+	{module: "../../../hack/tools", pkg: "k8s.io/code-generator/cmd/deepcopy-gen"},
+	{module: "../../../hack/tools", pkg: "k8s.io/code-generator/cmd/client-gen"},
+	{module: "../../../hack/tools", pkg: "k8s.io/code-generator/cmd/lister-gen"},
+	{module: "../../../hack/tools", pkg: "sigs.k8s.io/controller-tools/cmd/controller-gen"},
+}
 
 // NewProject creates a project with the first command of the tutorial, and returns its directory.
 func NewProject(t *testing.T) (dir string) {
@@ -21,7 +31,23 @@ func NewProject(t *testing.T) (dir string) {
 	}
 	command, _, _ := strings.Cut(CodeBlock(t, "docs/tutorials/first-operator.md", "1. Create a project", "sh"), "\n")
 	Output(t, Shell(t, parent, command))
+	ShareGenerators(t, parent+"/shop")
 	return parent + "/shop"
+}
+
+// ShareGenerators gives a project the generators of hack/tools, so that its Makefile does not compile them with
+// other dependencies. A project that asks for another version still installs that version.
+func ShareGenerators(t *testing.T, dir string) {
+	t.Helper()
+	tools := ReadFile(t, Root(t)+"/hack/tools/go.mod")
+	for _, generator := range generatorPrograms {
+		module, name, _ := strings.Cut(generator.pkg, "/cmd/")
+		version := regexp.MustCompile(module + ` (v\S+)`).FindStringSubmatch(tools)[1]
+		bin := filepath.Join(dir, "bin", path.Base(module), version)
+		if err := errors.Join(os.MkdirAll(bin, 0o700), os.Symlink(generator.path(t), bin+"/"+name)); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // Shell returns a command that runs a script in dir, with the compiler flags of goenv.sh.

@@ -82,6 +82,20 @@ func TestProjectFromReleasedVersion(t *testing.T) {
 	e2e.Output(t, e2e.Shell(t, dir, `make sweep ARGS="-run step4-crash-after-create"`))
 }
 
+func TestProjectCompilesFromVendor(t *testing.T) {
+	t.Parallel()
+	e2e.Output(t, e2e.Shell(t, e2e.NewProject(t), `mkdir vendor && make test ARGS="-vet=off -mod=vendor"`))
+}
+
+func TestEachEditGivesTheResultOfAFullRun(t *testing.T) {
+	t.Parallel()
+	p := newSpiedProject(t)
+	for _, edit := range edits {
+		edit.compare = true
+		p.check(t, edit)
+	}
+}
+
 // lint checks a project with the linters of this repository.
 func lint(t *testing.T, dir string) {
 	t.Helper()

@@ -29,6 +29,7 @@ func releasedProject(t *testing.T) (dir string) {
 	release := e2e.LatestRelease.Source(t)
 	run(t, release, "go run ./cmd/scaffold -module github.com/acme/shop -group shop.acme.io -kind Website ../shop")
 	dir = release + "/../shop"
+	e2e.ShareGenerators(t, dir)
 	run(t, dir, "make generate")
 	useCurrentLibrary(t, dir)
 	return dir
