@@ -15,7 +15,7 @@ case "$program $*" in
     done
     exit
     ;;
-  "go tool controlplane "* | "go test "*) exit ;;
+  "go run "*/controlplane* | "go test "*) exit ;;
   "go mod tidy" | "go mod vendor") echo "$2" >>"$SPY/log"; exec "$SPY/real/go" "$@" ;;
   "go "*) exec "$SPY/real/go" "$@" ;;
   deepcopy-gen*) step=deepcopy output=pkg/apis/shop/v1alpha1/zz_generated.deepcopy.go ;;
