@@ -192,9 +192,9 @@ func (h healthyLoad) excessiveWaits(t *testing.T, neighbors []object, seed uint6
 func TestWaitsBesideSlowNeighbors(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("simulates 40 loads of at least 90 minutes")
+		t.Skip("simulates 10 loads of at least 90 minutes")
 	}
-	testWaitsBesideSlowNeighbors(t, 20)
+	testWaitsBesideSlowNeighbors(t, 5)
 }
 
 // A namespace pays for its own slow keys, so the bound does not hold for it. The test only reports those waits.

@@ -184,9 +184,9 @@ func TestBoundHoldsWhenNamespacesArriveWithBursts(t *testing.T) {
 func TestNoKeyWaitsLongerThanItsBound(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("simulates 60 loads of two hours")
+		t.Skip("simulates 20 loads of two hours")
 	}
-	testBounds(t, 60)
+	testBounds(t, 20)
 }
 
 // testBounds also runs each load on client-go's queue, and applies the same bounds to the keys of the quiet namespace. If

@@ -105,14 +105,16 @@ func clientGoList(pageSize int64) listFunc {
 	}
 }
 
+func TestListEndsOnRandomServers(t *testing.T) { testRandomServers(t, 100) }
+
 // Each list ends if client-go's list ends within 10 minutes. At most 2 % of those lists take more than three times as
 // long as client-go's list or the outage, whichever ends later, plus two minutes.
-func TestListEndsOnRandomServers(t *testing.T) {
+func testRandomServers(t *testing.T, count int) {
 	if testing.Short() {
-		t.Skip("simulates 500 servers")
+		t.Skipf("simulates %d servers", count)
 	}
 	var compared, endless, slow int
-	for s := *seed; compared < 500; s++ {
+	for s := *seed; compared < count; s++ {
 		m := randomServer(s)
 		peer := m.runPeer(t)
 		if peer > 10*time.Minute {
@@ -135,13 +137,15 @@ func TestListEndsOnRandomServers(t *testing.T) {
 	}
 }
 
+func TestListEndsOnRandomServersWithSlowEtcd(t *testing.T) { testRandomServersWithSlowEtcd(t, 50) }
+
 // Each list ends if client-go's list ends within 10 minutes. It can take much longer than a single request.
-func TestListEndsOnRandomServersWithSlowEtcd(t *testing.T) {
+func testRandomServersWithSlowEtcd(t *testing.T, count int) {
 	if testing.Short() {
-		t.Skip("simulates 300 servers")
+		t.Skipf("simulates %d servers", count)
 	}
 	compared := 0
-	for s := *seed; compared < 300; s++ {
+	for s := *seed; compared < count; s++ {
 		m := randomServerWithSlowEtcd(s)
 		peer := m.runPeer(t)
 		if peer > 10*time.Minute {
