@@ -54,6 +54,10 @@ type leaseTiming struct {
 	retryPeriod time.Duration
 	// requestTimeout is short enough that the leader keeps the Lease even if two requests hang.
 	requestTimeout time.Duration
+	// yieldPeriod is how long a standby needs to acquire a free Lease. With client-go's jitter, a
+	// standby tries at least every 2.2 retry periods. Three periods also leave the standby time to
+	// read and update the Lease.
+	yieldPeriod time.Duration
 }
 
 // timingFor returns the timing for a Lease of the given duration. For 15 seconds, it returns the
@@ -62,9 +66,11 @@ type leaseTiming struct {
 // stays at 2 seconds, so that a released Lease is taken over just as quickly.
 func timingFor(leaseDuration time.Duration) leaseTiming {
 	renewDeadline := leaseDuration - min(leaseDuration/3, 5*time.Second)
+	retryPeriod := min(renewDeadline/5, 2*time.Second)
 	return leaseTiming{
 		renewDeadline:  renewDeadline,
-		retryPeriod:    min(renewDeadline/5, 2*time.Second),
+		retryPeriod:    retryPeriod,
+		yieldPeriod:    3 * retryPeriod,
 		requestTimeout: min(renewDeadline/3, 10*time.Second).Truncate(time.Millisecond),
 	}
 }
@@ -75,6 +81,8 @@ type Election struct {
 	elector         *leaderelection.LeaderElector // nil if the election is disabled
 	fence           *Fence
 	lease           *leaseClient
+	leaseName       cache.ObjectName
+	lockFile        *lockFile
 	leaseDuration   time.Duration
 	shutdownTimeout time.Duration
 	elected         chan struct{}
@@ -91,6 +99,7 @@ type Election struct {
 func New(config *rest.Config, o Options) (*Election, error) {
 	e := &Election{
 		lease:           &leaseClient{selection: o.Selection, labels: map[string]string{}},
+		leaseName:       o.Lease,
 		leaseDuration:   cmp.Or(o.LeaseDuration, DefaultLeaseDuration),
 		shutdownTimeout: cmp.Or(o.ShutdownTimeout, 30*time.Second),
 		elected:         make(chan struct{}),
@@ -117,10 +126,12 @@ func New(config *rest.Config, o Options) (*Election, error) {
 		return nil, err
 	}
 
+	id := string(uuid.NewUUID())
+	e.lockFile = newLockFile(pod, config.Host, o.Lease, id)
 	e.fence = NewFence(&resourcelock.LeaseLock{
 		Client:     e.lease,
 		LeaseMeta:  metav1.ObjectMeta{Namespace: o.Lease.Namespace, Name: o.Lease.Name},
-		LockConfig: resourcelock.ResourceLockConfig{Identity: pod + "_" + string(uuid.NewUUID())},
+		LockConfig: resourcelock.ResourceLockConfig{Identity: pod + "_" + id},
 	}, timing.renewDeadline)
 	e.elector, err = leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
 		Name:            o.Lease.Name,

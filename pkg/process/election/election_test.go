@@ -62,6 +62,7 @@ func newElection(t *testing.T) (*Election, *memoryLock) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	e.lockFile.directory = t.TempDir()
 	lock := &memoryLock{Interface: e.fence.Interface}
 	e.fence.Interface = lock
 	return e, lock

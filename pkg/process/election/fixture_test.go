@@ -58,6 +58,9 @@ func newReplica(t *testing.T, server http.RoundTripper, o Options) *replica {
 	if r.Election, err = New(r.config, o); err != nil {
 		t.Fatal(err)
 	}
+	if !o.Disabled {
+		r.lockFile.directory = t.TempDir() // as in a pod of its own
+	}
 	r.config.Wrap(r.RejectNonLeaderWrites)
 	r.Endpoints = testapi.Endpoints{T: t, Handler: canary.Healthz(r.LivenessChecks()...)}
 	r.tasks = append(r.tasks, func(context.Context) error { r.hasLed.Store(true); return nil })
