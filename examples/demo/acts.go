@@ -96,7 +96,7 @@ func (d *demo) rollOut(ctx context.Context) error {
 		return err
 	}
 
-	d.step("Changing the ConfigMap. Its hash is in the pod template, so the pods are replaced.")
+	d.step("Changing the ConfigMap. The controller waits 5 s in case the WebApp changes too, and then replaces the pods.")
 	_, err := d.kube.CoreV1().ConfigMaps("prod").Patch(ctx, "payments-config", types.MergePatchType,
 		[]byte(`{"data": {"LOG_LEVEL": "debug"}}`), metav1.PatchOptions{})
 	if err != nil {

@@ -52,6 +52,17 @@ func faultsIn(setup sweepSteps, swept sweep.Step, then ...sweep.Step) sweepSteps
 
 const wantReady = `status: {conditions: [{type: Ready, status: "True"}]}`
 
+const configMapPatch = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {a: b}}"
+
+// settleFor returns the Settle for steps. An update of a ConfigMap waits for 5 seconds, and a fault has to last until the
+// reconcile after that. All other steps keep the default, which is faster.
+func settleFor(steps sweepSteps) time.Duration {
+	if slices.ContainsFunc(steps, func(s sweep.Step) bool { return s.Patch == configMapPatch }) {
+		return 6 * time.Second
+	}
+	return 0
+}
+
 func appScenarios() map[string]sweepSteps {
 	app := func(fields string) string {
 		return "{apiVersion: platform.tejo.dev/v1alpha1, kind: WebApp, metadata: {name: web}, " + fields + "}"
@@ -59,8 +70,12 @@ func appScenarios() map[string]sweepSteps {
 	patch := func(spec string) sweep.Step { return sweep.Step{Patch: app("spec: " + spec), Want: app(wantReady)} }
 	config := sweep.Step{Apply: "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}}"}
 	editConfig := sweep.Step{
-		Patch: "{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {a: b}}",
-		Want:  app(wantReady),
+		Patch: configMapPatch,
+		// The WebApp is still Ready while the update waits.
+		Want: app(wantReady) + `
+---
+{apiVersion: apps/v1, kind: Deployment,
+ spec: {template: {metadata: {annotations: {platform.tejo.dev/config-hash: web/460f5587d730bf636cf77887fae442d3}}}}}`,
 	}
 	create := sweep.Step{
 		Apply: app(`spec: {image: "web:1", replicas: 1, configRef: web, drainTimeout: 1h}`),
@@ -182,7 +197,8 @@ func TestUpgrade(t *testing.T) {
 func TestSweep(t *testing.T) {
 	scenario := newSweep(t)
 	for name, steps := range appScenarios() {
-		scenario.Steps = steps
+		scenario := scenario
+		scenario.Steps, scenario.Settle = steps, settleFor(steps)
 		t.Run("app-"+name, func(t *testing.T) { sweep.Test(t, scenario) })
 	}
 	for name, steps := range routeScenarios() {
