@@ -38,6 +38,7 @@ func TestDiagnoseChecksWorkAndDeletions(t *testing.T) {
 	}
 	healthy, noSpace := status.Ready("Available", "it exists"), status.Failed("JobFailed", "no space")
 	var idle controller.Entry
+	batched := controller.Entry{State: controller.StateDelayed, Batched: true}
 
 	for name, test := range map[string]struct {
 		app            *v1alpha1.WebApp
@@ -59,6 +60,10 @@ func TestDiagnoseChecksWorkAndDeletions(t *testing.T) {
 			retrying, atStatus, unchecked, doStays + "If the error persists, fix its cause."},
 		"the limit has passed": {after(healthy, check(0)), failing(controller.OutcomeError),
 			retrying, atWorker, "503", "The object might still work, but its readiness is unknown until a check succeeds. " + doRetry},
+		"Ready, and an event waits": {after(healthy), batched,
+			progressing, atQueue, "the controller is batching events, and has not reconciled them yet", doWait},
+		"a rollout, and an event waits": {after(status.Progressing("RollingOut", "1 of 3")), batched,
+			progressing, atStatus, "1 of 3", doWait},
 		"own conditions": {webApp("web", ready, isTrue("CheckFailing"), isTrue("Finished")), idle,
 			converged, atStatus, ready.Message, doNothing},
 	} {
