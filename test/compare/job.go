@@ -26,8 +26,13 @@ import (
 func compareJob() {
 	n := *webApps
 	all := runJob(n, *rounds, "steadwatch,update,apply", func(o *operator, all results) {
-		var latency time.Duration
-		rollout := o.measure("rollout", n/2, func() { latency = o.editDuringRollout() })
+		var waited, latency time.Duration
+		rollout := o.measure("rollout", n/2, func() {
+			waited = o.startRollout()
+			latency = o.editDuringRollout()
+		})
+		rollout[elapsed] -= waited.Seconds()
+		rollout[rolloutWait] = waited.Seconds()
 		rollout[editLatency] = latency.Seconds()
 		all.add("rollout", o.name, rollout)
 		quiet := o.measure("idle", 0, func() { time.Sleep(*idle) })
@@ -39,7 +44,7 @@ func compareJob() {
 	})
 	all.print(fmt.Sprintf("%d WebApps; a ConfigMap change causes a rollout of %d of them", n, n/2),
 		[]string{"create", "restart", "rollout", "idle"},
-		elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS, requests, writes, editLatency)
+		rolloutWait, elapsed, clientCPU, serverCPU, clientAllocs, serverAllocs, peakRSS, requests, writes, editLatency)
 }
 
 // runJob measures two processes for each contender. The first process finds n new WebApps, and the
@@ -86,14 +91,26 @@ func (c *cluster) seedWebApps(n int) (snapshot string) {
 	return must(c.Snapshot(ctx))
 }
 
-// editDuringRollout changes the ConfigMap of team-0, and then the image of another team's WebApp. It returns how long
-// that edit takes to reach the Deployment.
+// startRollout changes the ConfigMap of team-0, and returns how long it takes until the first Deployment changes.
+// Steadwatch waits on purpose, in case a WebApp is edited too.
+func (c *cluster) startRollout() time.Duration {
+	deployments := c.kube.AppsV1().Deployments("team-0")
+	current := must(deployments.List(ctx, metav1.ListOptions{Limit: 1})).ResourceVersion
+	watch := must(deployments.Watch(ctx, metav1.ListOptions{ResourceVersion: current}))
+	defer watch.Stop()
+	began := time.Now()
+	must(c.kube.CoreV1().ConfigMaps("team-0").Patch(ctx, "config", types.MergePatchType,
+		[]byte(`{"data": {"A": "2"}}`), metav1.PatchOptions{}))
+	<-watch.ResultChan()
+	return time.Since(began)
+}
+
+// editDuringRollout changes the image of a WebApp that the rollout does not concern. It returns how long that edit
+// takes to reach the Deployment.
 func (c *cluster) editDuringRollout() time.Duration {
 	watch := must(c.kube.AppsV1().Deployments("team-1").Watch(ctx, metav1.SingleObject(metav1.ObjectMeta{Name: "app-0"})))
 	defer watch.Stop()
-	<-watch.ResultChan() // the current state
-	must(c.kube.CoreV1().ConfigMaps("team-0").Patch(ctx, "config", types.MergePatchType,
-		[]byte(`{"data": {"A": "2"}}`), metav1.PatchOptions{}))
+	<-watch.ResultChan()               // the current state
 	time.Sleep(200 * time.Millisecond) // lets the queue fill
 	began := time.Now()
 	must(c.client.PlatformV1alpha1().WebApps("team-1").Patch(ctx, "app-0", types.MergePatchType,

@@ -29,6 +29,7 @@ const (
 	liveHeap     = "heap (MiB)"
 	requests     = "requests"
 	writes       = "writes"
+	rolloutWait  = "wait before the first write (s)"
 	editLatency  = "one edit (s)"
 	cpuPerApp    = "CPU per WebApp (ms)"
 	throughput   = "reconciles per second"
