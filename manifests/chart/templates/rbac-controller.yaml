@@ -80,7 +80,7 @@ metadata:
   {{- include "steadwatch.labels" (list $) | nindent 2 }}
 rules:
 - apiGroups: [gateway.networking.k8s.io]
-  resources: [gateways, gatewayclasses]
+  resources: [gateways, gatewayclasses, listenersets]
   verbs: [list, watch]
 - apiGroups: [""]
   resources: [namespaces]

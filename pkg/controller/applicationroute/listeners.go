@@ -32,9 +32,6 @@ type coverage struct {
 // route's Namespace. If it is nil, no selector of a listener matches.
 func checkListeners(route *v1alpha1.ApplicationRoute, gateway *gatewayv1.Gateway, class *gatewayv1.GatewayClass,
 	namespace *metav1.PartialObjectMetadata) (c coverage) {
-	if route.Spec.TLSSecret != "" { // the route's ListenerSet has a listener for each hostname
-		return c
-	}
 	usable := usableListeners(route, gateway, namespace)
 	var unserved []string
 	for _, hostname := range route.Spec.Hostnames {
@@ -129,27 +126,38 @@ func covers(pattern, hostname string) bool {
 }
 
 // receives reports whether the listener l of gateway gets the requests for hostname on its port.
-//
-// A gateway that isolates its listeners gives a request only to the closest match, even if that
-// listener has no route for the request. Isolation is assumed if class lists no features, because
-// Istio and Envoy Gateway isolate their listeners and list none.
 func receives(gateway *gatewayv1.Gateway, class *gatewayv1.GatewayClass, l gatewayv1.Listener, hostname string) bool {
-	return covers(hostnameOf(l), hostname) &&
-		(lacksFeature(class, "GatewayHTTPListenerIsolation") || closestListener(gateway, l, hostname).Name == l.Name)
+	return covers(hostnameOf(l), hostname) && closestListener(gateway, class, l, hostname).Name == l.Name
 }
 
-// closestListener returns the listener that matches hostname most closely, among those with the
-// port and the protocol of l. l must cover hostname, and is returned if no listener is closer.
-func closestListener(gateway *gatewayv1.Gateway, l gatewayv1.Listener, hostname string) gatewayv1.Listener {
+// closestListener returns the listener that matches hostname most closely, among those that can
+// take requests from l. l must cover hostname, and is returned if no listener is closer.
+func closestListener(gateway *gatewayv1.Gateway, class *gatewayv1.GatewayClass, l gatewayv1.Listener, hostname string) gatewayv1.Listener {
 	// Among the patterns that cover one hostname, the longest fixed suffix is the closest match.
 	specificity := func(l gatewayv1.Listener) int { return len(strings.TrimPrefix(hostnameOf(l), "*")) }
+	closest := l
 	for _, other := range gateway.Spec.Listeners {
-		if other.Port == l.Port && other.Protocol == l.Protocol && covers(hostnameOf(other), hostname) &&
-			specificity(other) > specificity(l) {
-			l = other
+		if canTakeFrom(class, other, l) && covers(hostnameOf(other), hostname) && specificity(other) > specificity(closest) {
+			closest = other
 		}
 	}
-	return l
+	return closest
+}
+
+// canTakeFrom reports whether other gets the requests of l for which it is the closer match, even
+// if other has no route for them.
+//
+// A TLS listener does, because it is chosen by the server name, before any request is read. A
+// listener with the protocol of l does if the gateway isolates its listeners. Isolation is assumed
+// if class lists no features, because Istio and Envoy Gateway isolate theirs and list none.
+func canTakeFrom(class *gatewayv1.GatewayClass, other, l gatewayv1.Listener) bool {
+	switch {
+	case other.Port != l.Port:
+		return false
+	case other.Protocol == gatewayv1.TLSProtocolType:
+		return l.Protocol == gatewayv1.HTTPSProtocolType
+	}
+	return other.Protocol == l.Protocol && !lacksFeature(class, "GatewayHTTPListenerIsolation")
 }
 
 // listenerProblem returns a State that describes why the listener l of gateway serves no requests,

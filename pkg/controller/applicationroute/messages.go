@@ -18,10 +18,15 @@ import (
 // hostnames, and what to change.
 func unservedMessage(gateway *gatewayv1.Gateway, class *gatewayv1.GatewayClass, usable []gatewayv1.Listener, hostnames []string) string {
 	var unmatched, taken []string
-	hasNarrowerListener := false
+	var hasNarrowerListener, isTakenForGood, dependsOnIsolation bool
 	for _, hostname := range hostnames {
 		if i := slices.IndexFunc(usable, func(l gatewayv1.Listener) bool { return covers(hostnameOf(l), hostname) }); i >= 0 {
-			taken = append(taken, fmt.Sprintf("listener %s takes %s", closestListener(gateway, usable[i], hostname).Name, hostname))
+			taker := closestListener(gateway, class, usable[i], hostname)
+			taken = append(taken, fmt.Sprintf("listener %s takes %s", taker.Name, hostname))
+			isTLS := taker.Protocol == gatewayv1.TLSProtocolType
+			// The route cannot attach to a TLS listener, or to the listener of a ListenerSet.
+			isTakenForGood = isTakenForGood || isTLS || allowedNamespaces(taker) == gatewayv1.NamespacesFromNone
+			dependsOnIsolation = dependsOnIsolation || !isTLS
 			continue
 		}
 		unmatched = append(unmatched, hostname)
@@ -41,10 +46,13 @@ func unservedMessage(gateway *gatewayv1.Gateway, class *gatewayv1.GatewayClass, 
 			describeGateway(gateway), strings.Join(unmatched, ", ")), advice)
 	}
 	if len(taken) > 0 {
+		advice := "Change spec.hostnames or spec.gateway.sectionName, or allow the route in the allowedRoutes of that listener."
+		if isTakenForGood {
+			advice = "Change spec.hostnames, or remove that listener."
+		}
 		sentences = append(sentences, fmt.Sprintf("%s has a more specific listener that this route is not attached to: %s.",
-			describeGateway(gateway), strings.Join(taken, ", ")),
-			"Change spec.hostnames or spec.gateway.sectionName, or allow the route in the allowedRoutes of that listener.")
-		if len(class.Status.SupportedFeatures) == 0 {
+			describeGateway(gateway), strings.Join(taken, ", ")), advice)
+		if dependsOnIsolation && len(class.Status.SupportedFeatures) == 0 {
 			sentences = append(sentences, fmt.Sprintf("GatewayClass %q lists no supported features, so the controller assumes that "+
 				"only the most specific listener gets a request. "+
 				"A gateway that does not isolate its listeners might serve the route anyway.", class.Name))
@@ -54,11 +62,11 @@ func unservedMessage(gateway *gatewayv1.Gateway, class *gatewayv1.GatewayClass, 
 }
 
 // plainHTTPNote returns the sentences to append to the message of a Ready route if a listener
-// serves the route without TLS. It returns "" if route chooses its listeners, by spec.tlsSecret or
+// serves the route without TLS. It returns "" if route chooses its listener by
 // spec.gateway.sectionName. namespace is the route's Namespace, or nil if it was not read.
 func plainHTTPNote(route *v1alpha1.ApplicationRoute, gateway *gatewayv1.Gateway, class *gatewayv1.GatewayClass,
 	namespace *metav1.PartialObjectMetadata) string {
-	if route.Spec.TLSSecret != "" || sectionName(route) != "" {
+	if sectionName(route) != "" {
 		return ""
 	}
 	// serves reports whether l would serve any request of the route, if the route were attached.

@@ -64,11 +64,11 @@ func (t childTrimmer) trimChild(o informer.Object) {
 }
 
 // trimGateway drops the fields of a Gateway that the controller does not read. It keeps the class
-// name, the conditions, and the listener fields that checkListeners needs.
+// name, the conditions, allowedListeners, and the listener fields that checkListeners needs.
 func trimGateway(o informer.Object) {
 	trimMetadata(o)
 	gateway := o.(*gatewayv1.Gateway)
-	spec := gatewayv1.GatewaySpec{GatewayClassName: gateway.Spec.GatewayClassName}
+	spec := gatewayv1.GatewaySpec{GatewayClassName: gateway.Spec.GatewayClassName, AllowedListeners: gateway.Spec.AllowedListeners}
 	for _, l := range gateway.Spec.Listeners {
 		kept := gatewayv1.Listener{Name: l.Name, Hostname: l.Hostname, Port: l.Port, Protocol: l.Protocol, AllowedRoutes: l.AllowedRoutes}
 		if l.TLS != nil {

@@ -23,6 +23,7 @@ func TestUnrelatedHTTPRoutePreventsTheListenerSet(t *testing.T) {
 	_, err := f.GatewayAPI().HTTPRoutes(f.Namespace).Create(t.Context(), unrelated, metav1.CreateOptions{})
 	f.Must(err)
 
+	f.CreateSecret("tls")
 	f.CreateRoute("web", "tls", "shop")
 
 	f.WaitForRouteCondition("Ready", "False AlreadyExists")
@@ -38,6 +39,7 @@ func TestReleasedHTTPRoutePreventsTheListenerSet(t *testing.T) {
 	patchHTTPRoute(f, `{"metadata": {"ownerReferences": null}}`)
 	f.WaitForRouteCondition("Ready", "False AlreadyExists")
 
+	f.CreateSecret("tls")
 	f.PatchRoute(`{"tlsSecret": "tls"}`)
 
 	f.WaitForRouteCondition("Ready", "False AlreadyExists")
@@ -61,6 +63,7 @@ func TestAdoptedHTTPRouteNeverLeavesItsGatewayEarly(t *testing.T) {
 				return nil
 			})
 
+			f.CreateSecret("tls")
 			f.CreateRoute("web", "tls", "shop")
 			f.StartControllers()
 
@@ -85,6 +88,7 @@ func TestAdoptionServesNothingNewWhileTheListenerSetIsRefused(t *testing.T) {
 		return nil
 	})
 
+	f.CreateSecret("tls")
 	f.CreateRoute("web", "tls", "admin")
 	f.PatchRoute(`{"hostnames": ["admin.example.com"]}`)
 	f.StartControllers()
@@ -114,6 +118,7 @@ func TestReplacedRouteIsNotServedOverHTTP(t *testing.T) {
 		return nil
 	})
 
+	f.CreateSecret("tls")
 	f.CreateRoute("web", "tls", "shop")
 	f.StartControllers()
 

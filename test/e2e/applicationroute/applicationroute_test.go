@@ -153,10 +153,14 @@ func TestRouteDependencies(t *testing.T) {
 			t.Errorf("got the queue entry %+v, want no failure for a missing dependency", e)
 		}
 	}
-	f.Settle()
-	httpRoutes, err := f.GatewayAPI().HTTPRoutes(f.Namespace).List(t.Context(), metav1.ListOptions{})
-	f.Must(err)
-	f.Check("HTTPRoutes for one hostname", e2e.Equal(len(httpRoutes.Items), 3))
+	expectHTTPRoutes := func(want int) {
+		t.Helper()
+		f.Settle()
+		httpRoutes, err := f.GatewayAPI().HTTPRoutes(f.Namespace).List(t.Context(), metav1.ListOptions{})
+		f.Must(err)
+		f.Check("HTTPRoutes for one hostname", e2e.Equal(len(httpRoutes.Items), want))
+	}
+	expectHTTPRoutes(2) // the third waits for its Secret
 
 	f.RestartControllers() // so that no event from the creation of a child causes a reconcile
 	seen := 0
@@ -178,7 +182,7 @@ func TestRouteDependencies(t *testing.T) {
 	services, secrets := f.Services(), f.Kube.CoreV1().Secrets(f.Namespace)
 	f.CreateService("a", 80)
 	expectReconciles("same", "web")
-	_, err = services.Patch(t.Context(), "b", types.MergePatchType, []byte(`{"spec":{"ports":[{"port":80}]}}`), metav1.PatchOptions{})
+	_, err := services.Patch(t.Context(), "b", types.MergePatchType, []byte(`{"spec":{"ports":[{"port":80}]}}`), metav1.PatchOptions{})
 	f.Must(err)
 	expectReconciles("web")
 	f.WaitForRouteCondition("DependenciesReady", "False SecretMissing")
@@ -205,7 +209,7 @@ func TestRouteDependencies(t *testing.T) {
 	if !strings.Contains(cached, "tls") || strings.Contains(cached, data) {
 		t.Errorf("got %s in the cache, want the Secret tls without its data", cached)
 	}
-	f.Settle()
+	expectHTTPRoutes(3)
 	f.StopControllers()
 	f.Must(secrets.Delete(t.Context(), "tls", metav1.DeleteOptions{}))
 	f.RouteOptions.TLSSecrets = false

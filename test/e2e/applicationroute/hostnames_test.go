@@ -41,7 +41,7 @@ func setTeam(f *e2e.Fixture, team string) {
 }
 
 // The binary has only the permissions of the namespaced installation.
-func TestReadyFollowsTheLabelsOfTheNamespace(t *testing.T) {
+func TestReadyFollowsTheNamespaceAndTheListenerSets(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewNamespacedInstall(t)
 	createRouteBehindSelector(f)
@@ -53,6 +53,36 @@ func TestReadyFollowsTheLabelsOfTheNamespace(t *testing.T) {
 	f.WaitForRouteCondition("Ready", "True Accepted")
 	setTeam(f, "b")
 	f.WaitForRouteCondition("Ready", "False ListenerMissing")
+
+	setTeam(f, "a")
+	checkListenerSetOfAnotherNamespace(f)
+}
+
+// checkListenerSetOfAnotherNamespace lets a ListenerSet in a namespace that the controller does not reconcile take
+// www.example.com from the listener *.example.com.
+func checkListenerSetOfAnotherNamespace(f *e2e.Fixture) {
+	f.Helper()
+	_, err := f.GatewayAPI().Gateways(f.Namespace).Patch(f.Context(), "own", types.MergePatchType,
+		[]byte(`{"spec": {"allowedListeners": {"namespaces": {"from": "All"}}}}`), metav1.PatchOptions{})
+	f.Must(err)
+	f.Must(f.ControlPlane.Apply(f.Context(), fmt.Appendf(nil, `
+apiVersion: gateway.networking.k8s.io/v1
+kind: ListenerSet
+metadata: {name: other, namespace: gateways}
+spec:
+  parentRef: {name: own, namespace: %s}
+  listeners: [{name: www, port: 80, protocol: HTTP, hostname: www.example.com}]`, f.Namespace)))
+	f.WaitForRouteCondition("Ready", "True Accepted")
+
+	listenerSets := f.GatewayAPI().ListenerSets("gateways")
+	_, err = listenerSets.Patch(f.Context(), "other", types.MergePatchType,
+		[]byte(`{"status": {"conditions": `+e2e.ToJSON(e2e.ParseConditions(1, "Accepted=True"))+`}}`), metav1.PatchOptions{}, "status")
+	f.Must(err)
+	f.Check("the message", e2e.Contains(f.WaitForRouteCondition("Ready", "False ListenerMissing"),
+		"listener www of ListenerSet gateways/other takes www.example.com"))
+
+	f.Must(listenerSets.Delete(f.Context(), "other", metav1.DeleteOptions{}))
+	f.WaitForRouteCondition("Ready", "True Accepted")
 }
 
 func TestRouteBehindASelectorStaysReadyInARestart(t *testing.T) {

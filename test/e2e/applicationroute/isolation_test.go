@@ -17,6 +17,7 @@ import (
 func TestRouteRefersToNoServiceOrSecretOfAnotherNamespace(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	f.RouteOptions.TLSSecrets = false // no Secret can have this name
 	f.SetFault(func(r *http.Request) error {
 		if r.Method != http.MethodGet && !strings.Contains(r.URL.Path, "/namespaces/"+f.Namespace+"/") {
 			t.Errorf("got the request %s %s, want writes only in the route's namespace", r.Method, r.URL.Path)

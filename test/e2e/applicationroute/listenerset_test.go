@@ -16,6 +16,7 @@ import (
 func TestReleasedListenerSetSurvivesALaggingWatch(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	f.CreateSecret("tls")
 	f.CreateRoute("web", "tls", "shop")
 	shard := f.StartLaggingShard("")
 	f.WaitForRouteCondition("Ready", "False ServiceMissing")
@@ -34,6 +35,7 @@ func TestLongestHostnamesGetListeners(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
 	domain := strings.Repeat(strings.Repeat("a", 60)+".", 4) + "com" // 247 characters
+	f.CreateSecret("tls")
 	f.CreateRoute("web", "tls", "shop")
 	f.PatchRoute(e2e.ToJSON(map[string]any{"hostnames": []string{domain, "first." + domain, "other." + domain, "*.any." + domain}}))
 
@@ -60,6 +62,7 @@ spec:
   listeners: [{name: http, hostname: admin.example.com, port: 80, protocol: HTTP}]`)))
 			f.StartControllers()
 			f.CreateService("shop", 80)
+			f.CreateSecret("any")
 			f.CreateRoute("web", "", "shop")
 			before := f.WaitForHTTPRoute("any", e2e.Exists[*gatewayv1.HTTPRoute])
 			f.SetFault(func(r *http.Request) error {

@@ -12,6 +12,7 @@ import (
 func TestOldShardKeepsTheNewListenerSet(t *testing.T) {
 	t.Parallel()
 	f := e2e.NewFixture(t, e2e.SharedControlPlane(t))
+	f.CreateSecret("tls")
 	f.CreateRoute("web", "", "shop")
 	oldShard := f.StartLaggingShard("")
 	f.WaitForRouteCondition("Ready", "False ServiceMissing")
