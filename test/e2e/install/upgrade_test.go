@@ -42,6 +42,17 @@ func packageChart(t *testing.T, checkout, version string) string {
 	return fmt.Sprintf("%s/bin/%s/steadwatch-%s.tgz", dir, version, version[1:])
 }
 
+// helmScript returns a script that runs commands with the given major version of Helm.
+func helmScript(t *testing.T, major, chart, commands string) string {
+	t.Helper()
+	program := controlplane.Binary(t, "helm")
+	if major == "3" {
+		program = e2e.LookPath(t, "helm3")
+		commands = strings.NewReplacer(" --server-side=true", "", " --force-conflicts", "").Replace(commands) // as the guide says
+	}
+	return fmt.Sprintf("helm() { %q \"$@\"; }\nCHART=%q\n%s", program, chart, commands)
+}
+
 // Each case installs a chart with some values, and upgrades it. The result must equal a fresh
 // installation of the last chart with the same values. The cases with earlier releases also fail if
 // the chart requires a new value or changes a default, because --reuse-values would miss both.
@@ -81,27 +92,28 @@ func TestChartUpgradeMatchesAFreshInstallation(t *testing.T) {
 		"mirror from the latest": {[]string{latest, next}, "image.repository=a.b/c", reuse, "a.b/c:" + pinnedTag("v0.10.0")},
 	}
 
+	const afterHelm3 = "the guide's command after Helm 3" // Helm 3 installs, and Helm 4 upgrades
+	cases[afterHelm3] = cases["the guide's command"]
+
 	for _, major := range []string{"3", "4"} {
 		t.Run("Helm "+major, func(t *testing.T) {
 			t.Parallel()
-			program := controlplane.Binary(t, "helm")
-			if major == "3" {
-				program = e2e.LookPath(t, "helm3")
-			}
 			control := controlplane.ForTest(t, controlplane.Config{})
 			for name, test := range cases {
+				if name == afterHelm3 && major == "3" {
+					continue
+				}
 				t.Run(name, func(t *testing.T) {
-					f := e2e.NewFixture(t, control)
-					script := func(chart, commands string) string {
-						if major == "3" {
-							commands = strings.Replace(commands, " --force-conflicts", "", 1) // as the guide says
-						}
-						return fmt.Sprintf("helm() { %q \"$@\"; }\nCHART=%q\n%s", program, chart, commands)
+					installer := major
+					if name == afterHelm3 {
+						installer = "3"
 					}
+					f := e2e.NewFixture(t, control)
+					script := func(chart, commands string) string { return helmScript(t, major, chart, commands) }
 					values := fmt.Sprintf(" --set=%q", test.values)
 					defer runScript(f, script("", uninstallBlocks(t)[0]))
 
-					runScript(f, script(test.charts[0], install+values))
+					runScript(f, helmScript(t, installer, test.charts[0], install+values))
 					for _, chart := range test.charts[1:] {
 						runScript(f, script(chart, test.upgrade))
 					}
