@@ -50,8 +50,12 @@ func (e jsonEncoding) toProtobuf(raw []byte, empty runtime.Object) ([]byte, erro
 }
 
 // unmarshalTyped decodes JSON into a typed object with json/v2. If that fails, it tries again with
-// client-go's decoder, which accepts some struct tags that json/v2 rejects.
-func unmarshalTyped(raw []byte, into runtime.Object) error {
+// client-go's decoder, which accepts some struct tags that json/v2 rejects. It uses only
+// client-go's decoder for a type that json/v2 could decode differently.
+func unmarshalTyped(raw []byte, into any) error {
+	if !decodesAlike(reflect.TypeOf(into)) {
+		return clientgo.UnmarshalCaseSensitivePreserveInts(raw, into)
+	}
 	err := json.Unmarshal(raw, into, clientGoOptions)
 	if err == nil {
 		return nil
@@ -66,7 +70,7 @@ func unmarshalTyped(raw []byte, into runtime.Object) error {
 
 // reset empties o, so that o can be decoded again. An embedded pointer that is not nil then points
 // to a new, empty value, because the methods of o can depend on that pointer.
-func reset(o runtime.Object) {
+func reset(o any) {
 	object := reflect.ValueOf(o).Elem()
 	empty := reflect.New(object.Type()).Elem()
 	for field, value := range object.Fields() {
