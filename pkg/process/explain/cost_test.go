@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"runtime"
+	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/go-logr/logr"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
@@ -58,6 +62,61 @@ func TestExplainingOneObjectAllocatesTheSameAmongManyObjects(t *testing.T) {
 			if few, many := bytesAmong(300), bytesAmong(3000); many > few+few/10 {
 				t.Errorf("got %d bytes among 3,000 objects, want at most 10%% more than the %d bytes among 300", many, few)
 			}
+		})
+	}
+}
+
+func TestReadsFollowTheObjectsThatWereAskedFor(t *testing.T) {
+	const existing = 1200
+	for name, test := range map[string]struct{ asked, changed, wantRequests, wantObjects int }{
+		"two changed objects":               {asked: 2, changed: 2, wantRequests: 2, wantObjects: 2},
+		"ten changed objects":               {asked: 10, changed: 10, wantRequests: 1 + 8, wantObjects: 200 + 8},
+		"a kind with two changed objects":   {asked: existing, changed: 2, wantRequests: 2, wantObjects: 2},
+		"a kind with ten changed objects":   {asked: existing, changed: 10, wantRequests: 3, wantObjects: existing},
+		"a kind whose objects have changed": {asked: existing, changed: existing, wantRequests: 3, wantObjects: existing},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := setup{live: map[string]any{}}
+				var requests, objects int
+				var subjects []subject
+				for n := range existing {
+					app := webApp(fmt.Sprint("web-", n), ready)
+					s.cached = append(s.cached, app)
+					s.live[strings.TrimSuffix(webPath, "web")+app.Name] = func() any {
+						requests++
+						objects++
+						return app
+					}
+					if n%(existing/test.asked) == 0 {
+						subjects = append(subjects, subject{cache.MetaObjectToName(app), app.ResourceVersion, true})
+					}
+				}
+				for n := range test.changed {
+					subjects[n*(test.asked/test.changed)].ResourceVersion = "4"
+				}
+				s.live[strings.TrimSuffix(webPath, "/web")] = func(r *http.Request) any {
+					from, _ := strconv.Atoi(r.FormValue("continue"))
+					limit, _ := strconv.Atoi(r.FormValue("limit"))
+					to := min(from+limit, existing)
+					requests++
+					objects += to - from
+					var metadata metav1.ListMeta
+					if to < existing {
+						metadata.Continue = strconv.Itoa(to)
+					}
+					return map[string]any{"kind": "WebAppList", "metadata": metadata, "items": s.cached[from:to]}
+				}
+
+				for _, text := range start(t, s).explainMany(t, "text", subjects) {
+					if !strings.HasPrefix(text, "converged: ") || strings.Contains(text, "API server") {
+						t.Fatalf("got\n%s\nwant converged, without a warning", text)
+					}
+				}
+				if requests != test.wantRequests || objects != test.wantObjects {
+					t.Errorf("got %d requests for %d objects, want %d for %d", requests, objects, test.wantRequests, test.wantObjects)
+				}
+			})
 		})
 	}
 }

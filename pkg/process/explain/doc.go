@@ -30,8 +30,8 @@
 //     limits of pkg/internal/podstatus apply.
 //   - To explain an object, the handler also queries the API server. These queries need permission
 //     to get and list the objects, to list pods and to get the Leases of other shards. If a query
-//     fails, the response says so. For several objects, it lists their namespaces instead, and does
-//     not repeat a kind of query that has timed out.
+//     fails, the response says so. For many objects, it lists their namespaces, as far as that is
+//     cheaper than single reads. It does not repeat a kind of query that has timed out.
 //   - The object list on the web page does not query the API server. For each controller, it reuses
 //     the query results of up to 1,000 recently explained objects.
 package explain

@@ -142,14 +142,20 @@ func TestObjectsThatTheClientHasReadAreNotReadAgain(t *testing.T) {
 var ages = regexp.MustCompile(`\w+ ago`)
 
 func TestHangingReadsHaveOneDeadline(t *testing.T) {
+	t.Run("gets", func(t *testing.T) { testHangingReadsHaveOneDeadline(t, 2) })
+	t.Run("lists", func(t *testing.T) { testHangingReadsHaveOneDeadline(t, 10) })
+}
+
+func testHangingReadsHaveOneDeadline(t *testing.T, appsEach int) {
 	synctest.Test(t, func(t *testing.T) {
 		s := setup{live: map[string]any{}}
 		var subjects []subject
 		for n := range 100 {
 			app := webApp(fmt.Sprint("web-", n), notReady)
-			app.Namespace = fmt.Sprint("team-", n/2)
+			app.Namespace = fmt.Sprint("team-", n/appsEach)
 			subjects, s.cached = append(subjects, subject{ObjectName: cache.MetaObjectToName(app)}), append(s.cached, app)
 			s.live["/apis/platform.tejo.dev/v1alpha1/namespaces/"+app.Namespace+"/webapps"] = noResponse{}
+			s.live["/apis/platform.tejo.dev/v1alpha1/namespaces/"+app.Namespace+"/webapps/"+app.Name] = noResponse{}
 		}
 		f := start(t, s)
 		started := time.Now()

@@ -107,41 +107,63 @@ func newLiveObject(o metav1.Object) liveObject {
 	return live
 }
 
+const (
+	// maxGets is the highest number of objects that are read without trying a list.
+	maxGets = 5
+	// listedPerSubject is how many objects a list may return for each object that was asked about.
+	listedPerSubject = 20
+	pageSize         = 500
+)
+
 // readObjects returns those objects with the given keys that exist. They must be in one namespace.
-// It gets a single object, and lists the namespace for several. keys must not be empty.
-func (r *liveReader) readObjects(ctx context.Context, keys []cache.ObjectName) (map[cache.ObjectName]liveObject, error) {
+// For more than a few keys, it first lists up to maxListed objects of the namespace. It gets the
+// remaining objects one by one, so its cost does not depend on the size of the namespace.
+func (r *liveReader) readObjects(ctx context.Context, keys []cache.ObjectName, maxListed int) (map[cache.ObjectName]liveObject, error) {
 	clients, err := r.objectClients()
 	if err != nil {
 		return nil, err
 	}
-	if len(keys) > 1 {
-		return r.listObjects(ctx, clients.kube.CoreV1().RESTClient(), keys)
+	objects := map[cache.ObjectName]liveObject{}
+	if len(keys) > maxGets {
+		var isComplete bool
+		objects, isComplete, err = r.listObjects(ctx, clients.kube.CoreV1().RESTClient(), keys, maxListed)
+		if err != nil || isComplete {
+			return objects, err
+		}
 	}
-	o, err := readInTime(ctx, &r.objectReads, func(ctx context.Context) (*unstructured.Unstructured, error) {
-		return clients.dynamic.Resource(r.Resource).Namespace(keys[0].Namespace).Get(ctx, keys[0].Name, metav1.GetOptions{})
-	})
-	if apierrors.IsNotFound(err) {
-		return nil, nil
+	for _, key := range keys {
+		if _, isListed := objects[key]; isListed {
+			continue
+		}
+		o, err := readInTime(ctx, &r.objectReads, func(ctx context.Context) (*unstructured.Unstructured, error) {
+			return clients.dynamic.Resource(r.Resource).Namespace(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
+		})
+		if err == nil {
+			objects[key] = newLiveObject(o)
+		} else if !apierrors.IsNotFound(err) {
+			return nil, err
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	return map[cache.ObjectName]liveObject{keys[0]: newLiveObject(o)}, nil
+	return objects, nil
 }
 
-// listObjects decodes one object at a time. The dynamic client would hold a whole page in memory.
-func (r *liveReader) listObjects(ctx context.Context, client rest.Interface,
-	keys []cache.ObjectName) (map[cache.ObjectName]liveObject, error) {
+// listObjects looks for keys among the first maxListed objects of their namespace, rounded up to a
+// whole page. It also reports whether it has seen the whole namespace. It decodes one object at a
+// time, because the dynamic client would hold a whole page in memory.
+func (r *liveReader) listObjects(ctx context.Context, client rest.Interface, keys []cache.ObjectName,
+	maxListed int) (map[cache.ObjectName]liveObject, bool, error) {
 	prefix := path.Join("/apis", r.Resource.Group, r.Resource.Version)
 	if r.Resource.Group == "" {
 		prefix = path.Join("/api", r.Resource.Version)
 	}
 	namespace, wanted := keys[0].Namespace, sets.New(keys...)
 	objects := map[cache.ObjectName]liveObject{}
+	limit := min(maxListed, pageSize)
+	var isComplete bool
 	err := readPages(ctx, &r.objectReads, func(ctx context.Context, token string) (string, error) {
 		body, err := client.Get().AbsPath(prefix).NamespaceIfScoped(namespace, namespace != "").Resource(r.Resource.Resource).
 			SetHeader("Accept", runtime.ContentTypeJSON).
-			VersionedParams(&metav1.ListOptions{Limit: 500, Continue: token}, metav1.ParameterCodec).Stream(ctx)
+			VersionedParams(&metav1.ListOptions{Limit: int64(limit), Continue: token}, metav1.ParameterCodec).Stream(ctx)
 		if err != nil {
 			return "", err
 		}
@@ -154,12 +176,16 @@ func (r *liveReader) listObjects(ctx context.Context, client rest.Interface,
 				objects[key] = newLiveObject(o)
 			}
 		})
+		isComplete = list.Continue == ""
+		if maxListed -= limit; maxListed <= 0 {
+			return "", cmp.Or(decodeErr, readErr)
+		}
 		return list.Continue, cmp.Or(decodeErr, readErr)
 	})
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return objects, nil
+	return objects, isComplete, nil
 }
 
 // decodeWithoutSpec decodes the status of an object, and the metadata that newLiveObject reads.
