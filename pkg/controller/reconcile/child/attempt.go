@@ -3,7 +3,6 @@ package child
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -11,13 +10,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
-	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child/internal/managedfields"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child/internal/removal"
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/internal/writes"
 )
 
 // createOnly is a resourceVersion that no object has. An apply request with this resourceVersion
@@ -39,7 +36,7 @@ type attempt[T informer.Type] struct {
 	owner        metav1.Object
 	confirmOwner func() error
 	desired      *unstructured.Unstructured // write completes it to the body of the request
-	valuesDigest string                     // of a Secret, without the retained values
+	values       secretValues
 
 	current   T
 	ownership *managedfields.Ownership // of current
@@ -49,7 +46,7 @@ type attempt[T informer.Type] struct {
 // run creates or writes the child. It returns a Conflict if it has decided on a stale child.
 func (a *attempt[T]) run(ctx context.Context, bypassCache bool) (none T, _ error) {
 	s := a.set
-	a.valuesDigest = digestOfValues(a.desired)
+	a.values = s.valuesOf(a.desired)
 	cached, err := s.cached.Get(cache.MetaObjectToName(a.desired))
 	if bypassCache || (err == nil && (needsLiveCheck(cached, a.owner) || a.lacksInput(cached))) {
 		err = a.readLive(ctx)
@@ -84,7 +81,7 @@ func (a *attempt[T]) run(ctx context.Context, bypassCache bool) (none T, _ error
 // Apply needs: the managedFields, which say which values to retain, or the values of a Secret.
 func (a *attempt[T]) lacksInput(cached T) bool {
 	lacksManagedFields := len(a.set.options.Retain) > 0 && len(cached.GetManagedFields()) == 0
-	return lacksManagedFields || a.set.needsStoredValues(a.desired, cached)
+	return lacksManagedFields || a.values.needsRead(cached)
 }
 
 // readLive makes the child on the API server the current child, unless the attempt has read it.
@@ -118,20 +115,15 @@ func (a *attempt[T]) converge(ctx context.Context) (none T, _ error) {
 	if err := s.checkNotTerminating(a.current); err != nil {
 		return none, err
 	}
-	// If the Set no longer owns the hash or a Secret's value, another writer has changed it. That
-	// is drift, and not a new configuration. So is the loss of a value that the Set has applied.
+	// If the Set no longer owns the hash, another writer has changed it. That is drift, and not a
+	// new configuration.
 	hasNewHash := a.ownership.Ours.Has(hashPath) && hashOf(a.current) != hashOf(a.desired)
-	outdated := s.outdatedValues(a.desired, a.current)
-	hasNewValue := slices.ContainsFunc(outdated, a.ownership.Ours.Has) && !a.hasAppliedValues()
-	if hasNewHash || hasNewValue {
+	changedValues, hasNewValues := a.values.compare(a.current, a.ownership.Ours)
+	if hasNewHash || hasNewValues {
 		s.revertLimiter.Forget(a.current.GetUID())
 		return a.write(ctx)
 	}
-	if isSecret(a.desired) && len(outdated) == 0 {
-		_, mutated := s.recallValues(a.desired, a.current)
-		a.rememberValues(a.current, mutated) // so that new values need no read
-	}
-	return a.revert(ctx)
+	return a.revert(ctx, changedValues)
 }
 
 // write applies the configuration to the existing child, with the owner's metadata and the fields
@@ -173,9 +165,7 @@ func (a *attempt[T]) send(ctx context.Context) (T, error) {
 	})
 	if err == nil {
 		klog.FromContext(ctx).V(2).Info("Applied child", "resource", s.resource.String(), "child", klog.KObj(child))
-		a.rememberValues(child, fieldpath.NewSet(differingValues(a.desired, child)...))
-	} else if !writes.IsRefusal(err) && !apierrors.IsConflict(err) {
-		s.appliedValues.Remove(secretKey(a.desired)) // the request may have succeeded
 	}
+	a.values.recordApply(a.desired, child, err)
 	return child, err
 }
