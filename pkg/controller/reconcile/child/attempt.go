@@ -37,6 +37,7 @@ type attempt[T informer.Type] struct {
 	confirmOwner func() error
 	desired      *unstructured.Unstructured // write completes it to the body of the request
 	values       secretValues
+	lastDryRun   dryRun // of this or an earlier attempt of the same call
 
 	current   T
 	ownership *managedfields.Ownership // of current

@@ -7,6 +7,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
@@ -27,7 +28,8 @@ var deploymentKind = schema.GroupKind{Group: "apps", Kind: "Deployment"}
 // fields. Without either, the apply is the only request.
 func (a *attempt[T]) sendWithTakeover(ctx context.Context) (none T, _ error) {
 	var rejection error
-	if fields := a.classifyFields(); fields.SelectShared(nil).Empty() {
+	resumesTakeover := a.lastDryRun.input != ""
+	if fields := a.classifyFields(); fields.SelectShared(nil).Empty() && !resumesTakeover {
 		child, err := a.sendAndReportKept(ctx, fields, nil)
 		if !apierrors.IsInvalid(err) {
 			return child, err
@@ -91,15 +93,7 @@ func (a *attempt[T]) takeOver(ctx context.Context, fields removal.Fields) (hasTa
 	}
 
 	// A dry run of an apply would use the stored managedFields, so send an equivalent patch.
-	patch := removal.MergePatch(a.desired.Object, live, transfer.Ours, transfer.Theirs)
-	data, _ := json.Marshal(patch) // cannot fail: it was decoded from JSON
-	_, err = a.set.client(a.desired.GetNamespace()).Patch(ctx, a.desired.GetName(), types.StrategicMergePatchType, data,
-		metav1.PatchOptions{
-			FieldManager:    a.set.owner.fieldManager,
-			DryRun:          []string{metav1.DryRunAll},
-			FieldValidation: metav1.FieldValidationStrict, // an apply rejects unknown fields too
-		})
-	if err != nil {
+	if err := a.tryPatch(ctx, removal.MergePatch(a.desired.Object, live, transfer.Ours, transfer.Theirs), live); err != nil {
 		return false, err
 	}
 	// desired has the version of the child whose owner reference was checked. current can be newer.
@@ -112,6 +106,32 @@ func (a *attempt[T]) takeOver(ctx context.Context, fields removal.Fields) (hasTa
 	a.reportFields("FieldRemoved", "removed", excluded, fieldpath.NewSet(), "excludes it.")
 	a.reportFields("FieldRemoved", "removed", shared.RecursiveDifference(excluded), fields.Theirs, "no longer has it.")
 	return true, nil
+}
+
+// dryRun describes a dry run of a takeover. Its input omits the status and the resourceVersion.
+type dryRun struct {
+	input string
+	err   error
+}
+
+// tryPatch sends a strategic merge patch for live as a dry run, unless an earlier attempt has got
+// the answer for the same input. The write of a retry then follows its read at once, and gets
+// through even if the status of the child changes all the time.
+func (a *attempt[T]) tryPatch(ctx context.Context, patch, live map[string]any) error {
+	data, _ := json.Marshal(patch) // cannot fail: it was decoded from JSON
+	unstructured.RemoveNestedField(patch, "metadata", "resourceVersion")
+	input, _ := json.Marshal([]any{patch, live["spec"], a.current.GetLabels(), a.current.GetAnnotations()})
+	if a.lastDryRun.input == string(input) && !apierrors.IsConflict(a.lastDryRun.err) {
+		return a.lastDryRun.err
+	}
+	_, err := a.set.client(a.desired.GetNamespace()).Patch(ctx, a.desired.GetName(), types.StrategicMergePatchType, data,
+		metav1.PatchOptions{
+			FieldManager:    a.set.owner.fieldManager,
+			DryRun:          []string{metav1.DryRunAll},
+			FieldValidation: metav1.FieldValidationStrict, // an apply rejects unknown fields too
+		})
+	a.lastDryRun = dryRun{string(input), err}
+	return err
 }
 
 // sendAndReportKept is like send, but also records Events for the dropped fields that other writers

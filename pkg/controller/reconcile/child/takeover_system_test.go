@@ -210,3 +210,44 @@ spec: {policyName: %[1]s, validationActions: [Deny]}`, f.owner.Namespace)))
 	f.expectRequests("GET 200", "PATCH 200", "PATCH 403", "PATCH 200")
 	expectEvent(t, events, "FieldKept", ".spec.publishNotReadyAddresses", "The removal was refused")
 }
+
+// With requests of 30 ms, a status that changes nine times a second changes within every three or four requests.
+func TestTakeoverOutrunsABusyStatus(t *testing.T) {
+	t.Parallel()
+	const variable, probe = `image: one, env: [{name: HOTFIX, value: a}]`, `readinessProbe: {httpGet: {port: 80}}`
+	for name, test := range map[string]struct{ hotfix, adopted, release, want string }{
+		"a shared field":    {hotfix: variable, adopted: variable, release: `image: two`, want: `"image":"two","imagePullPolicy"`},
+		"a refused removal": {hotfix: `image: hotfix`, adopted: `image: hotfix`, release: `workingDir: /new`, want: "/new"},
+		"an excluded field": {hotfix: `readinessProbe: {tcpSocket: {port: 80}}`, adopted: `image: one`,
+			release: `image: two, ` + probe, want: "httpGet"},
+	} {
+		for phase := range 3 {
+			t.Run(fmt.Sprint(name, "/", phase), func(t *testing.T) {
+				t.Parallel()
+				f := newFixture(t, deployments)
+				f.release(deploymentWith(`image: one`))
+				f.patch(types.StrategicMergePatchType, deploymentWith(test.hotfix))
+				f.release(deploymentWith(test.adopted))
+				requests := phase
+				f.beforeRequest = func() {
+					if requests++; requests%3 == 0 {
+						status := fmt.Appendf(nil, `{"status": {"collisionCount": %d}}`, requests)
+						_, err := f.other.Patch(t.Context(), "x", types.MergePatchType, status, metav1.PatchOptions{}, "status")
+						mustSucceed(t, err)
+					}
+				}
+
+				_, err := f.apply(deploymentWith(test.release))
+				if apierrors.IsConflict(err) { // as the queue does
+					f.syncCache()
+					_, err = f.apply(deploymentWith(test.release))
+				}
+
+				if got := templateOf(f.live()); err != nil || !strings.Contains(got, test.want) || strings.Contains(got, "HOTFIX") {
+					t.Errorf("got the error %v after the requests %q and the template %s, want the release within two calls",
+						err, f.requests, got)
+				}
+			})
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
@@ -179,4 +180,28 @@ func TestTakeoverRepairsAChildAtTheSizeLimit(t *testing.T) {
 		call{request: dryRunPatch, response: replaced},
 		call{request: patchVersion7, response: changed(replaced, atVersion("8"))},
 		call{request: applyVersion8}))
+}
+
+func TestDryRunIsRepeatedOnlyIfMoreThanTheStatusHasChanged(t *testing.T) {
+	replaced := serviceWithReplacedPort(t)
+	for changedField, dryRuns := range map[string]int{"status": 0, "spec": 1} {
+		t.Run(changedField, func(t *testing.T) {
+			later := changed(replaced, atVersion("8"))
+			mustSucceed(t, unstructured.SetNestedField(later.Object, "new", changedField, "field"))
+
+			mustSucceed(t, newDriftFixture(t, replaced).apply(webService, slices.Concat(
+				[]call{
+					{request: applyVersion7, err: errDuplicateName},
+					{request: get, response: replaced},
+					{request: dryRunPatch, response: replaced},
+					{request: patchVersion7, err: errConflict},
+					{request: get, response: later},
+				},
+				slices.Repeat([]call{{request: dryRunPatch, response: later}}, dryRuns),
+				[]call{
+					{request: "merge-patch prod/x resourceVersion=8", response: later},
+					{request: applyVersion8},
+				})...))
+		})
+	}
 }
