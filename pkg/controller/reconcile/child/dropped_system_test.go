@@ -440,3 +440,30 @@ func TestDroppedVolumeStaysOnlyWhileAnotherWriterMountsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestUndoToATemplateThatIsTooLargeForARecordNamesWhatStays(t *testing.T) {
+	t.Parallel()
+	var variables string
+	for n := range 700 {
+		variables += fmt.Sprintf(`{name: V%d, value: a}, `, n)
+	}
+	f, events := newFixture(t, deployments), record.NewFakeRecorder(10)
+	first := f.release(deploymentWith(`image: one, env: [` + variables + `{name: DROPPED, value: a}]`))
+	current := deploymentWith(`image: one, env: [` + variables + `]`)
+	f.release(current)
+	f.set.SetEvents(events)
+	f.undo(first)
+
+	f.release(current)
+
+	close(events.Events)
+	var kept []string
+	for event := range events.Events {
+		if strings.Contains(event, "FieldKept") {
+			kept = append(kept, event)
+		}
+	}
+	if want := `.env[name="DROPPED"] (set by field manager "any-dashboard").`; len(kept) != 1 || !strings.Contains(kept[0], want) {
+		t.Errorf("got the Events %q, want one that contains %q", kept, want)
+	}
+}

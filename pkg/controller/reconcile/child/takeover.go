@@ -52,26 +52,40 @@ func (a *attempt[T]) sendWithTakeover(ctx context.Context) (none T, _ error) {
 	return a.sendAndReportKept(ctx, fields, err)
 }
 
-// classifyFields returns who has which fields of the current child.
-//
-// The fields that kubectl rollout undo has brought back count as dropped. The field manager of an
-// undo has no fixed name, but no other edit writes an earlier hash annotation back.
+// classifyFields returns who has which fields of the current child. Our earlier fields that an undo
+// has brought back count as dropped.
 func (a *attempt[T]) classifyFields() removal.Fields {
 	fields := removal.Fields{Configured: a.desired.Object, Ours: a.ownership.Ours, Dropped: fieldpath.NewSet()}
 	fields.Theirs, fields.Applied = a.ownership.Theirs()
 	if fields.Theirs.Empty() && !a.isLive { // nothing is shared, so save the work
 		return fields
 	}
-	fields.Dropped = a.ownership.Dropped(a.desired.Object)
-	if a.desired.GroupVersionKind().GroupKind() != deploymentKind {
-		return fields
-	}
-	undone := a.ownership.WrittenWith(hashPath, revision.TemplatePath, a.desired.Object)
+	undone := a.undoneFields()
 	if a.isLive { // the cache lacks the record, which tells our earlier fields from those of others
 		undone = revision.Select(a.current.GetAnnotations()[templateAnnotation], undone)
 	}
-	fields.Dropped = fields.Dropped.Union(undone)
+	fields.Dropped = a.ownership.Dropped(a.desired.Object).Union(undone)
 	return fields
+}
+
+// undoneFields returns the fields that kubectl rollout undo has written to a Deployment, and that
+// the configuration does not set. The field manager of an undo has no fixed name, but no other edit
+// writes an earlier hash annotation back.
+func (a *attempt[T]) undoneFields() *fieldpath.Set {
+	if a.desired.GroupVersionKind().GroupKind() != deploymentKind {
+		return fieldpath.NewSet()
+	}
+	return a.ownership.WrittenWith(hashPath, revision.TemplatePath, a.desired.Object)
+}
+
+// leftovers returns the dropped fields that a plain apply keeps, except those that are shared on
+// purpose. After an undo to a revision without a record, any undone field can be a dropped one.
+func (a *attempt[T]) leftovers(fields removal.Fields) *fieldpath.Set {
+	kept := fields.Shared()
+	if a.current.GetAnnotations()[templateAnnotation] == "" {
+		kept = kept.Union(a.undoneFields())
+	}
+	return kept.RecursiveDifference(removal.SharedOnPurpose)
 }
 
 // takeOver makes the Set the only manager of the fields that have to go, and reports whether it has
@@ -138,8 +152,8 @@ func (a *attempt[T]) tryPatch(ctx context.Context, patch, live map[string]any) e
 // still have in the result. refusal is the error of the takeover, or nil.
 func (a *attempt[T]) sendAndReportKept(ctx context.Context, fields removal.Fields, refusal error) (T, error) {
 	child, err := a.send(ctx)
-	shared := fields.Shared().RecursiveDifference(removal.SharedOnPurpose)
-	if err != nil || shared.Empty() {
+	leftovers := a.leftovers(fields)
+	if err != nil || leftovers.Empty() {
 		return child, err
 	}
 	advice := "Edit the child to remove it."
@@ -149,7 +163,7 @@ func (a *attempt[T]) sendAndReportKept(ctx context.Context, fields removal.Field
 	// If the managedFields exceed a limit, the next Apply reports that.
 	if after, err := a.set.parser.OwnershipOf(child); err == nil {
 		theirs, _ := after.Theirs()
-		a.reportFields("FieldKept", "kept", shared.Intersection(theirs), theirs, "no longer has it. "+advice)
+		a.reportFields("FieldKept", "kept", leftovers.Intersection(theirs), theirs, "no longer has it. "+advice)
 	}
 	return child, nil
 }
