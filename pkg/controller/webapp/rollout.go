@@ -10,7 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	appsv1ac "k8s.io/client-go/applyconfigurations/apps/v1"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
@@ -27,7 +26,7 @@ type rollout struct {
 // canDelay reports whether a Service of the given type may have to wait. It saves the requests of
 // holdBack in the common cases.
 func (r rollout) canDelay(serviceType corev1.ServiceType) bool {
-	return r.deployment != nil && (!r.isApplied || serviceType != corev1.ServiceTypeClusterIP && canHaveOldPods(r.deployment))
+	return r.deployment != nil && (!r.isApplied || (serviceType != corev1.ServiceTypeClusterIP && canHaveOldPods(r.deployment)))
 }
 
 // templateState says how far the pod template of the spec has come.
@@ -68,8 +67,6 @@ func canHaveOldPods(d *appsv1.Deployment) bool {
 	return s.ObservedGeneration < d.Generation || s.Replicas > s.UpdatedReplicas || lacksNewPod
 }
 
-var dryRun = metav1.ApplyOptions{FieldManager: fieldManager, Force: true, DryRun: []string{metav1.DryRunAll}}
-
 // hasTemplate reports whether live is known to have the pod template of app. It assumes that a
 // missing ConfigMap returns with the content that it had.
 //
@@ -101,52 +98,20 @@ func (c *Controller) hasTemplate(ctx context.Context, app *v1alpha1.WebApp, live
 	}
 	preview.TypeMetaApplyConfiguration = desired.TypeMetaApplyConfiguration
 	preview.Status, preview.Spec.Template = nil, desired.Spec.Template
-	result, err := c.kube.AppsV1().Deployments(app.Namespace).Apply(ctx, preview, dryRun)
+	result, hasLeftovers, err := c.ownedDeployments.Preview(ctx, live, preview)
 	if err == nil {
-		isSame := equality.Semantic.DeepEqual(result.Spec.Template, live.Spec.Template) && !dropsSharedField(live, result)
-		if !isSame || !wasUndone(live) {
+		if isSame := equality.Semantic.DeepEqual(result.Spec.Template, live.Spec.Template); !isSame || !hasLeftovers {
 			return isSame, nil
 		}
 	}
-	// The dry run is no proof after an undo, and a policy can refuse every update. The hash then
-	// still shows that only the replicas differ.
+	// The dry run is no proof if it keeps fields that Apply can remove, and a policy can refuse
+	// every update. The hash then still shows that only the replicas differ.
 	for _, desired.Spec.Replicas = range []*int32{live.Spec.Replicas, nil} {
 		if c.ownedDeployments.HasApplied(app, desired) {
 			return true, nil
 		}
 	}
 	return false, unlessRefusal(err)
-}
-
-// dropsSharedField reports whether an apply has given up a field that stays because another writer
-// has it too, as after a hotfix or an adoption. Unlike a dry run, a child.Set removes such a field.
-func dropsSharedField(before, after *appsv1.Deployment) bool {
-	oursBefore, _ := ownedFields(before)
-	ours, theirs := ownedFields(after)
-	return !oursBefore.Difference(ours).Intersection(theirs).Empty()
-}
-
-// wasUndone reports whether kubectl rollout undo has written an earlier hash back to d. Unlike a
-// dry run, a child.Set removes the fields that only the earlier revision has.
-func wasUndone(d *appsv1.Deployment) bool {
-	hash := fieldpath.MakePathOrDie("metadata", "annotations", "steadwatch.tejo.dev/applied-hash")
-	ours, theirs := ownedFields(d)
-	return theirs.Has(hash) && !ours.Has(hash)
-}
-
-// ownedFields returns the fields of d that the controller owns, and those that other writers own.
-func ownedFields(d *appsv1.Deployment) (ours, theirs *fieldpath.Set) {
-	ours, theirs = fieldpath.NewSet(), fieldpath.NewSet()
-	for _, entry := range d.ManagedFields {
-		fields := fieldpath.NewSet()
-		_ = fields.FromJSON(entry.FieldsV1.GetRawReader()) // damage means no fields
-		if entry.Manager == fieldManager {
-			ours = ours.Union(fields)
-		} else {
-			theirs = theirs.Union(fields)
-		}
-	}
-	return ours, theirs
 }
 
 // unlessRefusal returns the error of a dry run, or nil if validation or admission has refused it.

@@ -62,6 +62,34 @@ func TestDualStackServiceWithOneListedFamily(t *testing.T) {
 		})
 	}
 
+	const web, admin = `{name: web, port: 80}`, `{name: admin, port: 81}`
+	for name, test := range map[string]struct{ hotfix, ports, service string }{
+		"a port": {hotfix: `{"ports": [{"name": "admin", "port": 81}]}`, ports: web + ", " + admin},
+		"a type": {hotfix: `{"type": "NodePort"}`, ports: web, service: "type: NodePort"},
+	} {
+		t.Run("the hotfix of "+name+" is adopted and dropped", func(t *testing.T) {
+			t.Parallel()
+			f := e2e.NewFixture(t, control)
+			f.StartControllers()
+			declare := func(ports, service string) {
+				f.ApplyWebApp("web", "", "ports: ["+ports+"], service: {"+preferDualStack+"ipFamilies: [IPv6], "+service+"}")
+			}
+			declare(web, "")
+			f.WaitForDeployment("it to exist", e2e.Exists)
+			f.RollOut()
+			original := waitForServedSettings(f, "ipFamilies: [IPv6, IPv4]")
+			patchService(f, types.StrategicMergePatchType, `{"spec": `+test.hotfix+`}`)
+			declare(test.ports, test.service)
+			f.Settle()
+
+			declare(web, "")
+
+			waitForService(f, "ClusterIP [] [80]")
+			f.Check("the addresses", e2e.Equal(fmt.Sprint(getService(f).Spec.ClusterIPs), fmt.Sprint(original.Spec.ClusterIPs)))
+			f.WaitForEvent("FieldRemoved")
+		})
+	}
+
 	t.Run("the policy changes", func(t *testing.T) {
 		t.Parallel()
 		const one, both = "ipFamilies: [IPv6], ", "ipFamilies: [IPv6, IPv4], "

@@ -29,8 +29,8 @@ const createOnly = "1"
 //  2. converge checks that the owner controls the child (adopt.go) and is not stale (stale.go).
 //  3. If the configuration is unchanged, revert continues only for drift (drift.go) that is not in
 //     backoff (revert.go).
-//  4. write adds the retained fields (retain.go), and sends the request. In a workload or a
-//     Service, it first takes over the fields of other writers that have to go (takeover.go).
+//  4. write adds the fields that must stay (retain.go, families.go), and sends the request. In a
+//     workload or a Service, it first takes over other writers' fields that must go (takeover.go).
 type attempt[T informer.Type] struct {
 	set          *Set[T]
 	owner        metav1.Object
@@ -137,6 +137,9 @@ func (a *attempt[T]) write(ctx context.Context) (none T, _ error) {
 	a.desired.SetUID(a.current.GetUID())
 	a.desired.SetResourceVersion(a.current.GetResourceVersion())
 	if err := a.addRetainedFields(ctx); err != nil {
+		return none, err
+	}
+	if err := a.addSecondaryFamily(ctx); err != nil {
 		return none, err
 	}
 	recordTemplate(a.desired)
