@@ -155,6 +155,25 @@ func TestWhatTheServiceWaitsFor(t *testing.T) {
 	}
 }
 
+// A label can select an address pool, so it waits on its own, and beside ranges that admit everyone.
+func TestSourceRangesDoNotWaitForALabel(t *testing.T) {
+	t.Parallel()
+	f := startRolledOut(t, `configRef: settings, service: {type: LoadBalancer}, port: 80`)
+	deleteSettings(f)
+	for _, edit := range []string{
+		`{"image": "web:2", "commonLabels": {"version": "2"}}`,
+		`{"service": {"loadBalancerSourceRanges": ["0.0.0.0/0"]}}`,
+	} {
+		f.PatchApp(edit)
+		waitForMessage(f, "False ConfigMapMissing", waitsForTemplate)
+		f.Check("the label", e2e.Equal(getService(f).Labels["version"], ""))
+	}
+	f.PatchApp(`{"service": {"loadBalancerSourceRanges": ["10.0.0.0/8"]}}`)
+
+	f.WaitForCondition("Ready", "False ConfigMapMissing")
+	f.Check("the ranges", e2e.Equal(fmt.Sprint(getService(f).Spec.LoadBalancerSourceRanges), "[10.0.0.0/8]"))
+}
+
 func TestEditedServiceIsRepairedWhileItsConfigMapIsMissing(t *testing.T) {
 	t.Parallel()
 	f := startRolledOut(t, guardedSpec)
