@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// This file restates the rule for dropped and excluded fields from the package comment of child. It
+// This file restates the rule for dropped and excluded fields from docs/reference/controller.md. It
 // predicts, for a kind in the table, which fields Apply removes although a plain apply would not.
 
 // clause names one part of the rule. The long test fails unless each clause decides some release.

@@ -19,7 +19,7 @@ import (
 
 // An apply removes only the fields that its field manager owns alone. To remove the fields of other
 // writers from a workload or a Service, a Set first takes them over, by editing the managedFields.
-// The package comment says which fields go, and package removal finds them.
+// docs/reference/controller.md says which fields go, and package removal finds them.
 
 var deploymentKind = schema.GroupKind{Group: "apps", Kind: "Deployment"}
 
