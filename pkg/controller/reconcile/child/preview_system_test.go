@@ -51,13 +51,13 @@ func TestPreviewRefusesLargeManagedFields(t *testing.T) {
 
 func TestManagersOf(t *testing.T) {
 	service := newChild(t, webService, managedBy(
-		ours(`{f:metadata: {f:labels: {f:a.b/c: {}}}, f:spec: {f:type: {}}}`),
-		theirs(`{f:metadata: {f:labels: {f:clusterIP: {}}}, f:spec: {f:type: {}}}`)))
+		ours(`{f:spec: {f:type: {}}}`),
+		theirs(`{f:metadata: {f:labels: {f:a.b/c: {}, f:clusterIP: {}}}, f:spec: {f:type: {}}}`)))
 	other := theirs(`{}`).Manager
 	for path, want := range map[string][]string{
 		"spec":                     {fieldManager, other},
 		"spec.type":                {fieldManager, other},
-		"metadata.labels['a.b/c']": {fieldManager},
+		"metadata.labels['a.b/c']": {other},
 		"spec.clusterIP":           nil,
 	} {
 		if got := child.ManagersOf(service, path); !slices.Equal(got, want) {
