@@ -61,7 +61,7 @@ func checkSize(app *v1alpha1.WebApp) error {
 		return fmt.Errorf("metadata has %d labels, annotations, finalizers and owner references, and the limit is %d: remove some",
 			n, maxMetadataEntries)
 	}
-	total := jsonSize(&app.ObjectMeta) + jsonSize(&app.Spec)
+	total := jsonSize(&app.ObjectMeta, &app.Spec)
 	if total <= maxTemplateBytes {
 		return nil
 	}
@@ -75,12 +75,15 @@ func checkSize(app *v1alpha1.WebApp) error {
 	return nil
 }
 
-func jsonSize(value any) int {
+// jsonSize returns the total size of the JSON of values.
+func jsonSize(values ...any) int {
 	var size byteCounter
 	encoder := json.NewEncoder(&size)
 	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(value) // cannot fail: value was decoded from JSON
-	return int(size) - len("\n")
+	for _, value := range values {
+		_ = encoder.Encode(value) // cannot fail: value was decoded from JSON
+	}
+	return int(size) - len(values)*len("\n")
 }
 
 // byteCounter is an io.Writer that only counts.

@@ -53,7 +53,7 @@ func (a *attempt[T]) run(ctx context.Context, bypassCache bool) (none T, _ error
 		err = a.readLive(ctx)
 	} else if err == nil {
 		err = a.setCurrent(cached)
-	} else {
+	} else if !apierrors.IsNotFound(err) {
 		err = fmt.Errorf("get %v %s: %w", s.resource, a.desired.GetName(), err)
 	}
 	if apierrors.IsNotFound(err) {
@@ -159,7 +159,8 @@ func (a *attempt[T]) write(ctx context.Context) (none T, _ error) {
 // send sends desired as a forced server-side apply request, and returns the resulting child.
 func (a *attempt[T]) send(ctx context.Context) (T, error) {
 	s := a.set
-	data, _ := encode(a.desired.Object) // cannot fail: it was decoded from JSON
+	// Behind an interface, a map is encoded without reflection, which saves allocations.
+	data, _ := encode(new(any(a.desired.Object))) // cannot fail: it was decoded from JSON
 	child, err := s.client(a.desired.GetNamespace()).Patch(ctx, a.desired.GetName(), types.ApplyPatchType, data, metav1.PatchOptions{
 		FieldManager: s.owner.fieldManager,
 		Force:        new(true),

@@ -7,6 +7,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/steadwatch/steadwatch/pkg/apis"
@@ -45,7 +46,7 @@ func (s *Set[T]) setOwner(child, owner metav1.Object) error {
 	if err := s.owner.check(owner); err != nil {
 		return err
 	}
-	child.SetOwnerReferences(append(child.GetOwnerReferences(), *metav1.NewControllerRef(owner, s.owner.kind)))
+	addReference(child, metav1.NewControllerRef(owner, s.owner.kind))
 	child.SetAnnotations(labels.Merge(child.GetAnnotations(), s.ownerAnnotations(owner)))
 	if shard := shardOf(owner); shard != "" {
 		child.SetLabels(labels.Merge(child.GetLabels(), labels.Set{apis.ShardLabel: shard}))
@@ -55,6 +56,20 @@ func (s *Set[T]) setOwner(child, owner metav1.Object) error {
 			s.resource, child.GetName(), s.selector))
 	}
 	return nil
+}
+
+// addReference appends a controller reference to the owner references of child. It fills the
+// metadata of an unstructured child itself, because SetOwnerReferences allocates twice as often.
+func addReference(child metav1.Object, ref *metav1.OwnerReference) {
+	others := child.GetOwnerReferences()
+	if u, ok := child.(*unstructured.Unstructured); ok && len(others) == 0 {
+		if metadata, ok := u.Object["metadata"].(map[string]any); ok {
+			metadata["ownerReferences"] = []any{map[string]any{"apiVersion": ref.APIVersion, "kind": ref.Kind,
+				"name": ref.Name, "uid": string(ref.UID), "controller": true, "blockOwnerDeletion": true}}
+			return
+		}
+	}
+	child.SetOwnerReferences(append(others, *ref))
 }
 
 // refersToOtherOwnerVersion reports whether the controller reference of child uses a different API

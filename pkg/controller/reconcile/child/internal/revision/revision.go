@@ -63,9 +63,14 @@ func appendChecksums(checksums []uint32, parent uint32, name string, value any) 
 	return checksums
 }
 
-// extend returns the checksum of a path from its last element and the checksum of its parent.
+// extend returns the checksum of a path from its last element and the checksum of its parent. It
+// equals crc32.Update, which would allocate for each element.
 func extend(parent uint32, element string) uint32 {
-	return crc32.Update(parent, crc32.IEEETable, []byte("/"+element))
+	checksum := ^parent
+	for _, b := range []byte("/" + element) {
+		checksum = crc32.IEEETable[byte(checksum)^b] ^ (checksum >> 8)
+	}
+	return ^checksum
 }
 
 // Select returns the paths in fields that record lists. All paths must begin with TemplatePath.
