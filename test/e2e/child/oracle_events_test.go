@@ -67,6 +67,7 @@ func (d *model) checkEvents(events []string, removed pathSet, after object) find
 		switch {
 		case m.reason == "FieldRemoved" && (removed.covers(m.path) || isGoneAsAWhole):
 		case m.reason == "FieldKept" && len(kept.within(m.path)) > 0:
+		case m.reason == "FieldKept" && d.unrecorded[m.path] && remains[m.path] && !d.configured[m.path]:
 		default:
 			return finding{class: baseless, path: m.path, detail: fmt.Sprint(events)}
 		}

@@ -75,6 +75,8 @@ type model struct {
 	configured, has pathSet        // the paths of the configuration and of the child
 
 	dropped pathSet // what we have applied, or an undo has brought back, and is not configured
+	// unrecorded holds what an undo without a record has written. It stays, and Events can name it.
+	unrecorded pathSet
 	// goes and stays hold the decisions about the shared fields. Each path stands for all below it.
 	goes, stays map[string]clause
 	// excluded holds what goes if there is a takeover, or if a plain apply is Invalid.
@@ -104,6 +106,9 @@ func (d *model) findDropped(recorded pathSet) {
 	undone := d.byName[undoManager]
 	if len(d.ours) == 0 {
 		recorded = nil // A child that we have not applied, as after a restore, has no dropped fields.
+	}
+	if recorded != nil && len(recorded) == 0 {
+		d.unrecorded = undone
 	}
 	isOurs := func(path string) bool { return d.ours[path] || (undone[path] && recorded[path]) }
 	isForeignItem := func(path string) bool { return isItem(path) && !isOurs(path) && !d.configured[path] }

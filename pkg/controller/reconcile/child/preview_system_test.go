@@ -25,7 +25,8 @@ func TestPreviewShowsAChangeWithoutWritingIt(t *testing.T) {
 
 		mustSucceed(t, err)
 		if want := strings.Replace(templateOf(live), `"one"`, `"two"`, 1); templateOf(got) != want || hasLeftovers != wantLeftovers {
-			t.Errorf("%s: got the template %s and leftovers: %t, want %s and %t", fields, templateOf(got), hasLeftovers, want, wantLeftovers)
+			t.Errorf("%s: got the template %s and leftovers: %t, want %s and %t",
+				fields, templateOf(got), hasLeftovers, want, wantLeftovers)
 		}
 		metadata := func(o object) []any { return []any{o.GetLabels(), o.GetAnnotations(), o.GetOwnerReferences()} }
 		if diff := cmp.Diff(metadata(live), metadata(got)); diff != "" {

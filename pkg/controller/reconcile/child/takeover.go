@@ -163,7 +163,7 @@ func (a *attempt[T]) sendAndReportKept(ctx context.Context, fields removal.Field
 	// If the managedFields exceed a limit, the next Apply reports that.
 	if after, err := a.set.parser.OwnershipOf(child); err == nil {
 		theirs, _ := after.Theirs()
-		a.reportFields("FieldKept", "kept", leftovers.Intersection(theirs), theirs, "no longer has it. "+advice)
+		a.reportFields("FieldKept", "kept", leftovers.Intersection(theirs), theirs, "does not have it. "+advice)
 	}
 	return child, nil
 }
