@@ -54,7 +54,9 @@ func TestEntryShowsBatchedEventsWhicheverTimerIsDueFirst(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			q, start := newQueue(t, Options{}), time.Now()
 			h := q.EnqueueSelf().Batch(batchPeriod, func(_, _ metav1.Object) bool { return true })
-			run(t, q, func(context.Context, cache.ObjectName) (Result, error) { return Result{RequeueAfter: requeueAfter}, nil })
+			run(t, q, func(context.Context, cache.ObjectName) (Result, error) {
+				return Result{RequeueAfter: requeueAfter}, nil
+			})
 			h.OnAdd(webAt(1), false)
 			synctest.Wait()
 
@@ -62,7 +64,7 @@ func TestEntryShowsBatchedEventsWhicheverTimerIsDueFirst(t *testing.T) {
 
 			got, want := q.Entries()[0], min(requeueAfter, batchPeriod)
 			if !got.Batched || got.Due.Sub(start) != want {
-				t.Errorf("RequeueAfter %v: got Batched %t until %v, want true until %v", requeueAfter, got.Batched, got.Due.Sub(start), want)
+				t.Errorf("got Batched %t until %v, want true until %v", got.Batched, got.Due.Sub(start), want)
 			}
 		})
 	}

@@ -105,12 +105,12 @@ func TestUpdateOfAConfigMapWaitsForAnEdit(t *testing.T) {
 	pass := func(d time.Duration) step { return func(*waitFixture) { time.Sleep(d) } }
 	progress := func(available int32) step { return func(f *waitFixture) { f.putDeployment(available) } }
 	var (
-		update    step = func(f *waitFixture) { f.putConfigMap("first", "new") }
-		recreate  step = func(f *waitFixture) { f.putConfigMap("second", "new") }
-		remove    step = func(f *waitFixture) { f.server.Delete("configmaps", "prod", "settings") }
-		edit      step = (*waitFixture).editApp
-		reconcile step = func(f *waitFixture) { f.queue.Add(cache.MetaObjectToName(f.app)) }
-		restart   step = func(f *waitFixture) { f.stop(); f.start() }
+		update    = func(f *waitFixture) { f.putConfigMap("first", "new") }
+		recreate  = func(f *waitFixture) { f.putConfigMap("second", "new") }
+		remove    = func(f *waitFixture) { f.server.Delete("configmaps", "prod", "settings") }
+		edit      = (*waitFixture).editApp
+		reconcile = func(f *waitFixture) { f.queue.Add(cache.MetaObjectToName(f.app)) }
+		restart   = func(f *waitFixture) { f.stop(); f.start() }
 	)
 	for name, test := range map[string]struct {
 		steps []step

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
-	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
 func TestReleasedExamplesPassTheirTests(t *testing.T) {
