@@ -51,8 +51,6 @@ func diagnoseStatus(e controller.Entry, o metav1.Object) diagnosis {
 		d.Verdict = retrying
 		d.Since, d.Why = check.LastTransitionTime.Time, check.Message
 		d.Do = checkAdvice(conditions) + " If the error persists, fix its cause."
-	case isReady && e.Batched:
-		d = diagnosis{Verdict: progressing, Stage: atQueue, Why: "the controller is batching events, and has not reconciled them yet"}
 	case isReady:
 		d.Verdict = converged
 	case isDegraded(conditions):

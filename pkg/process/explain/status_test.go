@@ -61,7 +61,7 @@ func TestDiagnoseChecksWorkAndDeletions(t *testing.T) {
 		"the limit has passed": {after(healthy, check(0)), failing(controller.OutcomeError),
 			retrying, atWorker, "503", "The object might still work, but its readiness is unknown until a check succeeds. " + doRetry},
 		"Ready, and an event waits": {after(healthy), batched,
-			progressing, atQueue, "the controller is batching events, and has not reconciled them yet", doWait},
+			converged, atStatus, "it exists", doNothing},
 		"a rollout, and an event waits": {after(status.Progressing("RollingOut", "1 of 3")), batched,
 			progressing, atStatus, "1 of 3", doWait},
 		"own conditions": {webApp("web", ready, isTrue("CheckFailing"), isTrue("Finished")), idle,
