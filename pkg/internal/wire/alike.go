@@ -52,13 +52,17 @@ func usesCommonFeatures(t reflect.Type, seen map[reflect.Type]bool) bool {
 	return true
 }
 
-// commonTag matches a plain name with the options that neither decoder acts on. It leaves out the
-// option string, because the decoders accept different numbers for it.
-var commonTag = regexp.MustCompile(`^[\w$./-]*(,omitempty|,omitzero|,inline)*$`)
+var (
+	// plainTag matches a name that both decoders accept, with options that have no value.
+	plainTag = regexp.MustCompile(`^[\w$@:./-]*(,\w+)*$`)
+	// differingOption matches the options without a value on which the decoders disagree. For the
+	// option string, they accept different numbers.
+	differingOption = regexp.MustCompile(`,(embed|string)\b`)
+)
 
 func hasCommonTag(f reflect.StructField) bool {
 	tag := f.Tag.Get("json")
 	// Both decoders inline an embedded struct, with or without the option embed.
 	isEmbeddedStruct := f.Anonymous && f.Type.Kind() == reflect.Struct
-	return commonTag.MatchString(tag) || (isEmbeddedStruct && tag == ",embed")
+	return (plainTag.MatchString(tag) && !differingOption.MatchString(tag)) || (isEmbeddedStruct && tag == ",embed")
 }
