@@ -51,19 +51,20 @@ func (k *kubectl) ignoreKubercDefaults(ctx context.Context, flag string) (remove
 // readKuberc returns the content of the user's kuberc file. isUsed is false if there is no such
 // file, or if kubectl does not read kuberc files.
 func (k *kubectl) readKuberc(ctx context.Context, flag string) (content []byte, isUsed bool, err error) {
-	switch path := cmp.Or(flag, os.Getenv("KUBERC")); path {
-	case "off":
+	path := cmp.Or(flag, os.Getenv("KUBERC"))
+	if path == "off" {
 		return nil, false, nil
-	case "":
+	}
+	if content, err = os.ReadFile(path); err != nil && flag != "" {
+		return nil, false, fmt.Errorf("read the kuberc file: %w", err)
+	}
+	// If KUBERC names a missing file, kubectl 1.34 reads the usual file, and later versions fail.
+	if err != nil {
 		if content, err = os.ReadFile(filepath.Join(homedir.HomeDir(), ".kube", "kuberc")); err != nil {
 			return nil, false, nil
 		}
 		// kubectl only warns about an invalid file in this place, but would refuse its copy.
 		content = append(content, "\n---\n"+emptyKuberc...)
-	default:
-		if content, err = os.ReadFile(path); err != nil {
-			return nil, false, fmt.Errorf("read the kuberc file: %w", err)
-		}
 	}
 	// kubectl lacks the flag before version 1.34, and with KUBECTL_KUBERC=false.
 	flags, err := output(k.command(ctx, "options"))
