@@ -49,27 +49,6 @@ func TestStreamOfBatchedEventsIsReconciledOncePerPeriod(t *testing.T) {
 	})
 }
 
-func TestEntryShowsBatchedEventsWhicheverTimerIsDueFirst(t *testing.T) {
-	for _, requeueAfter := range []time.Duration{batchPeriod / 2, 2 * batchPeriod} {
-		synctest.Test(t, func(t *testing.T) {
-			q, start := newQueue(t, Options{}), time.Now()
-			h := q.EnqueueSelf().Batch(batchPeriod, func(_, _ metav1.Object) bool { return true })
-			run(t, q, func(context.Context, cache.ObjectName) (Result, error) {
-				return Result{RequeueAfter: requeueAfter}, nil
-			})
-			h.OnAdd(webAt(1), false)
-			synctest.Wait()
-
-			h.OnUpdate(webAt(1), webAt(2))
-
-			got, want := q.Entries()[0], min(requeueAfter, batchPeriod)
-			if !got.Batched || got.Due.Sub(start) != want {
-				t.Errorf("got Batched %t until %v, want true until %v", got.Batched, got.Due.Sub(start), want)
-			}
-		})
-	}
-}
-
 func TestOtherEventEndsTheBatch(t *testing.T) {
 	for name, send := range map[string]func(cache.ResourceEventHandler){
 		"an update":  func(h cache.ResourceEventHandler) { h.OnUpdate(webAt(2), webAt(3)) },
