@@ -11,5 +11,7 @@ hack/progress.sh "compiling the control plane's installer" go build -ldflags=-w 
 bin/controlplane build etcd kube-apiserver >/dev/null
 
 packages=$(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...)
-hack/progress.sh "running the unit tests" go test -vet=off -parallel 8 -short $packages
+# Some tests wait, so more packages run at a time than there are cores.
+processes=$(($(getconf _NPROCESSORS_ONLN) + 2))
+hack/progress.sh "running the unit tests" go test -vet=off -p $processes -parallel 8 -short $packages
 hack/progress.sh "testing the four faults and both controllers" go test -C test -count=1 -vet=off -parallel 8 ./e2e/smoke

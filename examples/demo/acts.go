@@ -25,7 +25,7 @@ import (
 
 // idleTimeout is the controller's --watch-idle-timeout. It is shorter than the default of 65
 // seconds, so that the demo does not have to wait as long.
-const idleTimeout = 30 * time.Second
+const idleTimeout = 10 * time.Second
 
 // legacyWebApp is a WebApp whose drainTimeout has no unit. The current CRD would reject it.
 const legacyWebApp = `{"apiVersion": "platform.tejo.dev/v1alpha1", "kind": "WebApp",
@@ -175,7 +175,7 @@ func (d *demo) freezeWatches(ctx context.Context) error {
 		if got.steadwatch == 5 {
 			return fmt.Sprintf("%s   Steadwatch has recovered after %.0f s", got, time.Since(frozen).Seconds()), true
 		}
-		left := max(idleTimeout-time.Since(frozen).Truncate(10*time.Second), 0)
+		left := max(idleTimeout-time.Since(frozen).Truncate(5*time.Second), 0)
 		return fmt.Sprintf("%s   Steadwatch reopens its watch in %.0f s", got, left.Seconds()), false
 	})
 }
