@@ -12,7 +12,7 @@ import (
 var alikeTypes sync.Map
 
 // decodesAlike reports whether t uses only features that have the same meaning for json/v2 and for
-// client-go's decoder. No option of json/v2 turns off its own tag options and methods.
+// client-go's decoder. json/v2 cannot be configured to ignore the other features.
 func decodesAlike(t reflect.Type) bool {
 	isAlike, isKnown := alikeTypes.Load(t)
 	if !isKnown {

@@ -22,7 +22,7 @@
 //
 // CBOR and YAML are not supported. A [Failure] contains the invalid field and the object's
 // conditions only if the object was encoded as JSON. It lacks the field if the Go type uses a
-// feature that only encoding/json/v2 knows.
+// feature on which encoding/json/v2 and client-go can disagree.
 package wire
 
 import (

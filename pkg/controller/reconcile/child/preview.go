@@ -21,7 +21,8 @@ import (
 // The result keeps the owner references of live, and Steadwatch's own labels and annotations, so
 // it can be compared with live. Preview ignores Options.Retain. hasLeftovers reports whether the
 // result keeps a dropped field only because another writer has it too. Apply can remove such a
-// field, as the package comment describes.
+// field, as the package comment describes. hasLeftovers is also true if an undo to a revision
+// without a record has left fields.
 //
 // Like Apply, Preview returns Invalid if the managedFields of live exceed the limits.
 func (s *Set[T]) Preview(ctx context.Context, live T, configuration runtime.ApplyConfiguration) (result T, hasLeftovers bool, _ error) {
