@@ -78,7 +78,7 @@ func newCluster(t *testing.T, release string, files []string, namespaces ...stri
 	e2e.CreateGateway(t, control, "public")
 	e2e.CreateGateway(t, control, "example") // for the GatewayClass of the sample
 
-	samples, err := filepath.Glob(release + "/manifests/samples/*.yaml")
+	samples, err := filepath.Glob(release + "/*/samples/*.yaml") // in manifests or in examples, depending on the release
 	c.Must(err)
 	for _, namespace := range namespaces {
 		c.Must(control.Apply(t.Context(), []byte("{apiVersion: v1, kind: Namespace, metadata: {name: "+namespace+"}}")))
