@@ -46,8 +46,9 @@ var edits = []edit{
 
 	{name: "a type in another package", want: apiSteps, script: `change pkg/common/types.go s/color/shade/`},
 	{name: "a marker of the API", want: apiSteps, script: `change $types s/MinLength=1/MinLength=2/`},
-	{name: "an added type", want: apiSteps, script: `echo 'type Added struct{}' >>$types`},
-	{name: "a deleted type", want: apiSteps, script: `change $types '/^type Added/d'`},
+	// The name sorts last. A new first function in the generated code would also outdate headSteps.
+	{name: "an added type", want: apiSteps, script: `echo 'type Zone struct{}' >>$types`},
+	{name: "a deleted type", want: apiSteps, script: `change $types '/^type Zone/d'`},
 	{name: "a deleted import", want: headSteps, script: `rm pkg/controller/website/metrics.go`},
 	{name: "an import of a test for another system", want: headSteps, script: `
 		mkdir test; printf '//go:build plan9\n\npackage test\nimport _ "k8s.io/metrics/pkg/apis/metrics"\n' >test/a_test.go`},
