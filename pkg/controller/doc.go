@@ -24,8 +24,8 @@
 // # Limits
 //
 //   - An event enqueues its key immediately, even during backoff. The exceptions are batched
-//     events (see [EventHandler.Batch]), and the events that result from the reconciles of a key
-//     that is suspected of a hot loop (see [Loop]).
+//     events (see [EventHandler.Batch]), the events that result from the reconciles of a key that
+//     is suspected of a hot loop (see [Loop]), and the events that wait for a [RetryAfter].
 //   - Hot loops are detected only if the controller uses the Queue's event handlers, Run or
 //     ProcessNextItem, and [RecordWrites]. docs/reference/queue.md lists the loops that are not
 //     detected.

@@ -14,7 +14,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
 )
 
-// streamed has a method that only json/v2 calls.
+// streamed implements UnmarshalJSONFrom, which json/v2 calls and client-go's decoder ignores.
 type streamed string
 
 func (s *streamed) UnmarshalJSONFrom(d *jsontext.Decoder) error {

@@ -93,7 +93,7 @@
 //	3          the write of 2      New work, because it is the first write that the Detector saw.
 //	4 to 23    the previous write  Own writes, so each reconcile is an iteration.
 //	24         the write of 23     That event raised the count to 20. After this reconcile, the
-//	                               key is delayed, and the event for its write is held back.
+//	                               key is delayed, and the event for its write is deferred.
 //	25         the requeue         Not an iteration, because it was due. The key is now probing.
 //	26         the write of 25     An iteration. The key is delayed again.
 //
