@@ -51,12 +51,6 @@ func TestOnlyAnUnlockedFileOfAPredecessorIsProof(t *testing.T) {
 		{name: "another host", prepare: writeAs(newLockFile("other", "server", testLease, ""))},
 		{name: "another API server", prepare: writeAs(newLockFile("pod", "other", testLease, ""))},
 		{name: "another Lease", prepare: writeAs(newLockFile("pod", "server", cache.NewObjectName("other", "test"), ""))},
-		{name: "another user", prepare: func(t *testing.T, f *lockFile) error {
-			if os.Geteuid() != 0 {
-				t.Skip("only root can create a file for another user")
-			}
-			return errors.Join(write(f.path()), os.Chown(f.path(), 1234, 1234))
-		}},
 		{name: "a symbolic link", prepare: func(t *testing.T, f *lockFile) error {
 			target := filepath.Join(t.TempDir(), "target")
 			return errors.Join(write(target), os.Symlink(target, f.path()))
@@ -71,6 +65,18 @@ func TestOnlyAnUnlockedFileOfAPredecessorIsProof(t *testing.T) {
 				t.Errorf("got the dead predecessors %v, want %d", got, test.want)
 			}
 		})
+	}
+}
+
+func TestFileOfAnotherUserIsNoProof(t *testing.T) {
+	path := "/etc/passwd" // a regular file of root that every user can read, and that nobody has locked
+	if os.Geteuid() == 0 {
+		path = filepath.Join(t.TempDir(), "file")
+		must(t, errors.Join(os.WriteFile(path, []byte("old"), 0o644), os.Chown(path, 1234, 1234)))
+	}
+
+	if _, isDead := readIfDead(path); isDead {
+		t.Errorf("got a dead process for %s, want none", path)
 	}
 }
 
