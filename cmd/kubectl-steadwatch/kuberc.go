@@ -72,7 +72,7 @@ func (k *kubectl) readKuberc(ctx context.Context, flag string) (content []byte, 
 }
 
 // withoutDefaults removes the defaults from each document of a kuberc file. It keeps all other
-// fields, including those of later versions of kubectl. Aliases cannot replace a built-in command.
+// fields, even if only a later kubectl knows them. Aliases cannot replace a built-in command.
 func withoutDefaults(kuberc []byte) (result []byte, _ error) {
 	documents := yaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(kuberc)))
 	for {

@@ -103,7 +103,7 @@ func insertImport(source string, file *ast.File, importSpec string) (string, boo
 	}
 	neighbor := file.Imports[0]
 	for _, spec := range file.Imports {
-		if similarity(spec) > similarity(neighbor) || similarity(spec) == similarity(neighbor) && spec.Path.Value < path {
+		if similarity(spec) > similarity(neighbor) || (similarity(spec) == similarity(neighbor) && spec.Path.Value < path) {
 			neighbor = spec
 		}
 	}

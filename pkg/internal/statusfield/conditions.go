@@ -68,7 +68,7 @@ func WorkOf(conditions []metav1.Condition) Work {
 	}
 	reason, message, hasReason := strings.Cut(c.Message, ": ")
 	w := Work{Phase(c.Reason), reason, message}
-	if !hasReason || w.Phase != Running && !w.Phase.IsFinal() || c.Status != w.Condition(0).Status {
+	if !hasReason || (w.Phase != Running && !w.Phase.IsFinal()) || c.Status != w.Condition(0).Status {
 		return Work{}
 	}
 	return w

@@ -36,7 +36,7 @@ func (s *Switch) Follow(parent *Switch) { s.parent.Store(parent) }
 // IsOn reports whether s or the Switch that it follows has been turned on.
 func (s *Switch) IsOn() bool {
 	parent := s.parent.Load()
-	return s.isOn.Load() || parent != nil && parent.isOn.Load()
+	return s.isOn.Load() || (parent != nil && parent.isOn.Load())
 }
 
 // Connect makes a write to indexer turn s on. indexer must belong to a new informer.Informer.
