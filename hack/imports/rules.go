@@ -45,7 +45,7 @@ func notInRootModule(pattern, reason string) rule {
 }
 
 var rules = []rule{
-	notInRootModule("sigs.k8s.io/controller-runtime/...", "Steadwatch is for platforms that avoid it, and shows the pipeline that it hides"),
+	notInRootModule("sigs.k8s.io/controller-runtime/...", "it hides the pipeline, and Steadwatch is for platforms that avoid it"),
 	notInRootModule("k8s.io/kubernetes/...", "it has no stable API, and depends on the whole control plane"),
 	notInRootModule("k8s.io/apiserver/...", "a client has no use for server code, whose dependencies collide with an embedder's"),
 	notInRootModule("k8s.io/component-base/...", "it registers flags and metrics globally, which an embedder cannot prevent"),
