@@ -29,7 +29,7 @@ import (
 
 // The tests in this file run our queue and controller-runtime's priority queue on a fake clock, with the same backoff and the
 // same number of workers. The loads are seeded, but the jitter of retries and the order of goroutines are not, so the figures
-// vary a little. docs/reference/queue.md quotes the results of "-loads 200".
+// vary a little. docs/reference/performance.md quotes the results of "-loads 200".
 
 var (
 	seed  = flag.Uint64("seed", 1, "the seed of the first random load")
@@ -333,7 +333,7 @@ func TestWaitsAgainstThePriorityQueue(t *testing.T) {
 	}
 }
 
-// This test fails if a new version of either queue makes the advice in docs/reference/queue.md wrong.
+// This test fails if a new version of either queue makes the advice in docs/reference/performance.md wrong.
 func TestWhereEachQueueIsBetter(t *testing.T) {
 	besideSlowKeys := func(namespace string, isEdited bool) (ours, peer map[string][]time.Duration) {
 		slow := slices.Repeat([]object{{namespace: namespace, isEdited: isEdited, takes: 30 * time.Second, err: errDown}}, 100)
