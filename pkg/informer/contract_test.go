@@ -26,8 +26,7 @@ import (
 )
 
 // The tests in this file run the same code on client-go's SharedIndexInformer and Indexer, and on
-// ours. Each difference that they assert has a row in the table "Differences in the interfaces" of
-// docs/reference/informer.md.
+// ours. Each difference that they assert is described in docs/reference/informer.md or in the package comment.
 
 // results holds what each setup must observe. An empty field means the same as the field before it.
 type results struct{ clientGo, ours, withWrites string }
