@@ -33,7 +33,7 @@ func TestSecondCacheForAnIndexIsLoggedOnce(t *testing.T) {
 	} {
 		testapi.RunInBubble(t, name, func(t *testing.T) {
 			logger := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true)))
-			f := NewFactory(newFakeServer(widgetList(10)).config(), FactoryOptions{})
+			f := NewFactory(testapi.Config(serverWith(t)), FactoryOptions{})
 			for _, o := range test.beforeStart {
 				Namespaced[*Widget](f.NewScope(t.Context()), widgetResource, o)
 			}
@@ -55,7 +55,7 @@ func TestSecondCacheForAnIndexIsLoggedOnce(t *testing.T) {
 
 func TestAddedIndexSharesTheCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := runningFactory(t, newFakeServer(widgetList(10, widget("a", "u", 9))), FactoryOptions{})
+		f := runningFactory(t, serverWith(t, "a"), FactoryOptions{})
 		Namespaced[*Widget](f.NewScope(t.Context()), widgetResource, Options{})
 		indexer := Namespaced[*Widget](f.NewScope(t.Context()), widgetResource, Options{}).GetIndexer()
 		synctest.Wait()

@@ -12,16 +12,16 @@ import (
 func TestActivateConfirmsOnlyStartedCachesAndOnlyOnce(t *testing.T) {
 	for name, test := range map[string]struct {
 		wasStandby bool
-		wantLists  int32
+		wantLists  int
 	}{
 		"elected before Start": {wantLists: 1},
 		"elected after Start":  {wasStandby: true, wantLists: 2},
 	} {
 		testapi.RunInBubble(t, name, func(t *testing.T) {
-			server := newFakeServer(widgetList(10, widget("a", "u", 9)))
+			server := serverWith(t, "a")
 			leader := &fakeLeader{}
 			leader.Store(!test.wasStandby)
-			f := NewFactory(server.config(), FactoryOptions{Leader: leader})
+			f := NewFactory(testapi.Config(server), FactoryOptions{Leader: leader})
 			widgets, _ := requestWidgets(t, f)
 			events := recordAdds(t, widgets)
 			if test.wasStandby && widgets.Scope().Activate() { // must not use up the confirmation
@@ -36,7 +36,7 @@ func TestActivateConfirmsOnlyStartedCachesAndOnlyOnce(t *testing.T) {
 				f.Start(testapi.LogToTest(t.Context(), t))
 				time.Sleep(time.Second)
 
-				if got := server.lists.Load(); got != test.wantLists {
+				if got := server.ServedLists(); got != test.wantLists {
 					t.Errorf("after call %d: got %d lists, want %d", call+1, got, test.wantLists)
 				}
 				if err := informer.SyncError("n", f.informers()...); err != nil {
@@ -50,16 +50,16 @@ func TestActivateConfirmsOnlyStartedCachesAndOnlyOnce(t *testing.T) {
 
 func TestCheckConsistencyChecksEachInformer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := newFakeServer(widgetList(10))
+		server := serverWith(t)
 		f := runningFactory(t, server, FactoryOptions{Namespaces: []string{"a", "b"}})
 		requestWidgets(t, f)
 		time.Sleep(time.Second)
-		before := server.lists.Load()
+		before := server.ServedLists()
 
 		f.CheckConsistency()
 		time.Sleep(time.Second)
 
-		if got := server.lists.Load() - before; got != 2 {
+		if got := server.ServedLists() - before; got != 2 {
 			t.Errorf("got %d lists, want one for each of the 2 informers", got)
 		}
 	})

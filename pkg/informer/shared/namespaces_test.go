@@ -19,7 +19,7 @@ func TestIdleNamespaceRunsOnlyTheGoroutinesOfClientGo(t *testing.T) {
 			namespaces = append(namespaces, fmt.Sprint("team-", n))
 		}
 		before := runtime.NumGoroutine()
-		f := runningFactory(t, newFakeServer(widgetList(10)), FactoryOptions{Namespaces: namespaces})
+		f := runningFactory(t, serverWith(t), FactoryOptions{Namespaces: namespaces})
 		widgets, _ := requestWidgets(t, f)
 		recordAdds(t, widgets)
 		time.Sleep(time.Second)
@@ -38,7 +38,7 @@ func TestIdleNamespaceRunsOnlyTheGoroutinesOfClientGo(t *testing.T) {
 
 func TestHandlerOfAnEmptyCacheGetsTheFirstObjectAsAChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := newFakeServer(widgetList(10))
+		server := serverWith(t)
 		widgets, _ := requestWidgets(t, runningFactory(t, server, FactoryOptions{}))
 		events := recordAdds(t, widgets)
 		time.Sleep(time.Second)
@@ -46,7 +46,7 @@ func TestHandlerOfAnEmptyCacheGetsTheFirstObjectAsAChange(t *testing.T) {
 			t.Error("HandlersHaveSynced returns false for an empty list, want true")
 		}
 
-		server.send(event("ADDED", widget("a", "u", 11)))
+		server.Put(t, "widgets", widget("a"))
 
 		events.Want("a initial=false")
 		if !widgets.Scope().HandlersHaveSynced() {
@@ -57,16 +57,18 @@ func TestHandlerOfAnEmptyCacheGetsTheFirstObjectAsAChange(t *testing.T) {
 
 func TestHandlerOfAnEmptyCacheGetsADeletionThatNoWatchDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server := newFakeServer(widgetList(10))
+		server := serverWith(t)
 		f := runningFactory(t, server, FactoryOptions{})
 		widgets, _ := requestWidgets(t, f)
 		var deletions atomic.Int32
 		widgets.AddEventHandler(cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { deletions.Add(1) }})
 		time.Sleep(time.Second)
-		create(t, f, "widgets", widget("a", "u", 11))
+		server.Reject(isWatch) // silences the open watch
+		create(t, f, "widgets", widget("a"))
 
-		server.list = widgetList(12)
-		server.send(event("ERROR", `{"kind":"Status","apiVersion":"v1","status":"Failure","reason":"Expired","code":410}`))
+		server.Delete("widgets", "n", "a")
+		server.Reject(nil)
+		server.ExpireWatches()
 		time.Sleep(time.Minute)
 
 		if got := deletions.Load(); got != 1 {

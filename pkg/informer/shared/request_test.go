@@ -17,15 +17,14 @@ import (
 
 func TestInformerThatIsRequestedDuringAWriteHasItsResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server, configMaps := testapi.NewServer(), corev1.SchemeGroupVersion.WithResource("configmaps")
-		server.Put(t, "secrets", testapi.ConfigMap("other", "a")) // a real list never has the resourceVersion 0
+		server, configMaps := serverWith(t), corev1.SchemeGroupVersion.WithResource("configmaps")
 		var f *Factory
 		var late *Informer[*corev1.ConfigMap]
 		f = NewFactory(testapi.Config(roundtrip.Func(func(sent *http.Request) (*http.Response, error) {
 			if sent.Method == http.MethodPost && strings.HasSuffix(sent.URL.Path, "/configmaps") {
 				late = Namespaced[*corev1.ConfigMap](f.NewScope(t.Context()), configMaps, Options{})
 				synctest.Wait()
-				server.Reject(func(r testapi.Request) bool { return r.IsWatch })
+				server.Reject(isWatch)
 			}
 			return server.RoundTrip(sent)
 		})), FactoryOptions{})

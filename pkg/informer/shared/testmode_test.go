@@ -60,7 +60,7 @@ func TestCachesWithTheEmptyConfigCanStayEmpty(t *testing.T) {
 // Some programs store the response to a write in the cache.
 func TestRunningInformerIsNeverInTestMode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		scope := runningFactory(t, newFakeServer(widgetList(10)), FactoryOptions{}).NewScope(t.Context())
+		scope := runningFactory(t, serverWith(t), FactoryOptions{}).NewScope(t.Context())
 		widgets := Namespaced[*Widget](scope, widgetResource, Options{})
 		remote := Namespaced[*Widget](scope.In(unstartedFactory()), widgetResource, Options{})
 
