@@ -13,9 +13,12 @@ import (
 	"time"
 )
 
-// busyServer is a fakeServer that keeps a history of Widgets, and replays it to its watches.
+// busyServer is a fakeServer that keeps a history of Widgets, and replays it to its watches. Unlike a simulatedServer, it
+// has no watch cache: it sends no bookmarks, and a watch can start at any resourceVersion.
 type busyServer struct {
 	*fakeServer
+	// sendEvent writes the event of a resourceVersion to a watch. If it returns false, the watch ends.
+	sendEvent func(w http.ResponseWriter, version int, frame string) bool
 
 	mu      sync.Mutex
 	history []change // the resourceVersion of a change is its index plus 1
@@ -23,14 +26,24 @@ type busyServer struct {
 }
 
 type change struct {
-	name, uid         string // the default UID is the name
-	isDeleted, isLost bool
-	at                time.Time
+	name, uid, spec              string // the default UID is the name, and the default spec is empty
+	isCreated, isDeleted, isLost bool
+	at                           time.Time
 }
 
 // widget returns the changed Widget as JSON.
 func (c change) widget(version int) string {
-	return widget(c.name, cmp.Or(c.uid, c.name), version, "{}")
+	return widget(c.name, cmp.Or(c.uid, c.name), version, cmp.Or(c.spec, "{}"))
+}
+
+func (c change) eventType() string {
+	switch {
+	case c.isCreated:
+		return "ADDED"
+	case c.isDeleted:
+		return "DELETED"
+	}
+	return "MODIFIED"
 }
 
 type busyFaults struct {
@@ -46,14 +59,24 @@ type busyFaults struct {
 // changeInterval is the time between two changes, and the resolution of the watches.
 const changeInterval = 250 * time.Millisecond
 
+// newQuietServer starts without Widgets, and makes no changes of its own.
+func newQuietServer(t *testing.T) *busyServer {
+	s := &busyServer{fakeServer: newFakeServer(t, nil)}
+	s.sendEvent = func(w http.ResponseWriter, _ int, frame string) bool {
+		fmt.Fprint(w, frame)
+		return true
+	}
+	s.intercept(s.serve)
+	return s
+}
+
 // newBusyServer starts with the given number of Widgets that never change. It then keeps creating,
 // updating and deleting other Widgets.
 func newBusyServer(t *testing.T, objects int) *busyServer {
-	s := &busyServer{fakeServer: newFakeServer(t, nil)}
+	s := newQuietServer(t)
 	for n := range objects {
 		s.write(change{name: fmt.Sprint("still-", n)})
 	}
-	s.intercept(s.serve)
 	go func() {
 		for n := 0; sleepUnlessDone(t.Context(), changeInterval); n++ {
 			if _, faults := s.state(); !faults.isQuiet {
@@ -126,7 +149,7 @@ func (s *busyServer) serve(w http.ResponseWriter, r *http.Request) bool {
 				delete(items, c.name)
 			}
 		}
-		fmt.Fprint(w, widgetList(len(history), slices.Collect(maps.Values(items))...))
+		fmt.Fprint(w, widgetList(len(history), slices.Sorted(maps.Values(items))...))
 	}
 	return true
 }
@@ -146,12 +169,9 @@ func (s *busyServer) replay(w http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		for ; version < len(history) && !history[version].at.After(sent); version++ {
-			c, eventType := history[version], "MODIFIED"
-			if c.isDeleted {
-				eventType = "DELETED"
-			}
-			if !c.isLost {
-				fmt.Fprint(w, event(eventType, c.widget(version+1)))
+			c := history[version]
+			if !c.isLost && !s.sendEvent(w, version+1, event(c.eventType(), c.widget(version+1))) {
+				return
 			}
 		}
 		if sent.Sub(opened) >= timeout {

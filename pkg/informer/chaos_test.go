@@ -1,9 +1,9 @@
 package informer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net/http"
 	"runtime"
@@ -29,10 +29,9 @@ func TestChaos(t *testing.T) {
 	random := rand.New(rand.NewPCG(newSeed(t), 0))
 
 	synctest.Test(t, func(t *testing.T) {
-		cluster := newChaosCluster(random)
-		cluster.change(chaosNames[0], validSpec, noFault)
-		server := newFakeServer(t, nil)
-		server.intercept(cluster.serve)
+		server := newQuietServer(t)
+		c := newChaos(server)
+		c.change(chaosNames[0], validSpec, nil)
 
 		// A consistency check would repair the faults that this test looks for.
 		i := newTestInformer[*Widget](t, server.config(), widgets, Options{ConsistencyCheckInterval: 24 * time.Hour})
@@ -45,24 +44,24 @@ func TestChaos(t *testing.T) {
 
 		var reader sync.WaitGroup
 		t.Cleanup(reader.Wait)
-		reader.Go(func() { readDuringDeliveries(t, i, cluster.delivering) })
+		reader.Go(func() { readDuringDeliveries(t, i, c.delivering) })
 
 		for range ifShort(200, 1000) {
 			name := chaosNames[random.IntN(len(chaosNames))]
-			cluster.change(name, randomSpec(random), randomFault(random))
+			c.change(name, randomSpec(random), randomFault(random))
 			if random.IntN(2) == 0 {
 				continue // a burst of changes
 			}
 			advance(time.Duration(random.IntN(4000)) * time.Millisecond)
-			if i.LastSyncResourceVersion() == cluster.resourceVersion() {
-				wantSameAsCluster(t, i, &handled, cluster)
+			if i.LastSyncResourceVersion() == strconv.Itoa(c.version) {
+				wantSameAsServer(t, i, &handled, c)
 			}
 		}
 
-		cluster.cancelFaults()
+		c.faults.Clear()
 		advance(time.Minute + pollInterval) // the Reflector's longest backoff, and a relist that waits
-		i.wantResourceVersion(cluster.resourceVersion())
-		wantSameAsCluster(t, i, &handled, cluster)
+		i.wantResourceVersion(strconv.Itoa(c.version))
+		wantSameAsServer(t, i, &handled, c)
 		t.Logf("%d lists, %d watches", len(server.received(listRequest)), len(server.received(watchRequest)))
 	})
 }
@@ -106,10 +105,10 @@ func cachedVersion(i testInformer[*Widget], name string) (int, error) {
 	return strconv.Atoi(o.ResourceVersion)
 }
 
-func wantSameAsCluster(t *testing.T, i testInformer[*Widget], handled *sync.Map, cluster *chaosCluster) {
+func wantSameAsServer(t *testing.T, i testInformer[*Widget], handled *sync.Map, c *chaos) {
 	t.Helper()
 	for _, name := range chaosNames {
-		i.wantObject(name, cluster.describe(name))
+		i.wantObject(name, cmp.Or(c.objects[name].description, notFound))
 		// An undecodable object counts as in the store if it has a last good version.
 		_, inStore, _ := i.GetStore().GetByKey(key(name).String())
 		if _, inHandler := handled.Load(name); inHandler != inStore {
@@ -128,190 +127,88 @@ func randomSpec(random *rand.Rand) string {
 	return validSpec
 }
 
-// fault is the failure that is injected into the first watch that reaches an event. Every fault
-// ends that watch, and the event is delivered later.
-type fault int
+// fault replaces an event in the first watch that reaches the event. That watch then ends, and the
+// event is delivered later.
+type fault func(w http.ResponseWriter, frame string)
 
-const (
-	noFault  fault = iota
-	expire         // 410 Gone
-	truncate       // only the beginning of the event
-	reset          // the HTTP/2 stream is reset
-)
-
+// randomFault usually returns nil, which means no fault.
 func randomFault(random *rand.Rand) fault {
 	switch percent := random.IntN(100); {
 	case percent < 1:
-		return expire
+		return func(w http.ResponseWriter, _ string) { fmt.Fprint(w, expiredEvent) }
 	case percent < 3:
-		return truncate
+		cut := random.Int()
+		return func(w http.ResponseWriter, frame string) { fmt.Fprint(w, frame[:cut%len(frame)]) }
 	case percent < 5:
-		return reset
+		return func(http.ResponseWriter, string) { panic(http.ErrAbortHandler) } // resets the HTTP/2 stream
 	}
-	return noFault
+	return nil
 }
 
-// chaosCluster is an API server with a history, from which a watch can resume.
-type chaosCluster struct {
+// chaos changes the Widgets of a server, and injects faults into the server's watches.
+type chaos struct {
+	server     *busyServer
 	delivering chan struct{} // signals that a list or an event is on its way
-	random     *rand.Rand    // used only by change, on the test's goroutine
+	faults     sync.Map      // the faults that no watch has reached yet, by resourceVersion
 
-	mu      sync.Mutex
+	// Only the test's goroutine uses these fields.
 	objects map[string]chaosObject
-	history []chaosEvent  // the event at index n has the resourceVersion n+1
-	changed chan struct{} // closed and replaced when the history grows
+	version int
 }
 
 type chaosObject struct {
-	uid, spec string
-	version   int
+	uid, spec   string
+	description string // what testInformer.describe must return
 }
 
-type chaosEvent struct {
-	frame string
-	fault fault
-	cutAt int // how many bytes of the frame the truncate fault sends
-}
-
-func newChaosCluster(random *rand.Rand) *chaosCluster {
-	return &chaosCluster{
-		delivering: make(chan struct{}, 1),
-		random:     random,
-		objects:    map[string]chaosObject{},
-		changed:    make(chan struct{}),
-	}
+func newChaos(server *busyServer) *chaos {
+	c := &chaos{server: server, delivering: make(chan struct{}, 1), objects: map[string]chaosObject{}}
+	server.sendEvent = c.sendEvent
+	server.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+		server.serve(w, r)
+		c.flush(w)
+		return true
+	})
+	return c
 }
 
 // deleted is a special spec. Passing it to change deletes the object.
 const deleted = ""
 
-func (c *chaosCluster) change(name, spec string, f fault) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (c *chaos) change(name, spec string, f fault) {
 	o, exists := c.objects[name]
-	o.version = len(c.history) + 1
-	var eventType string
-	switch {
-	case spec == deleted && !exists:
+	if spec == deleted && !exists {
 		return
-	case spec == deleted:
-		eventType = "DELETED"
+	}
+	c.version++
+	if f != nil {
+		c.faults.Store(c.version, f)
+	}
+	if spec == deleted {
+		c.server.write(change{name: name, uid: o.uid, spec: o.spec, isDeleted: true})
 		delete(c.objects, name)
-	case exists:
-		eventType, o.spec = "MODIFIED", spec
-		c.objects[name] = o
-	default:
-		eventType = "ADDED"
-		o.spec = spec
-		o.uid = fmt.Sprint("u", o.version)
-		c.objects[name] = o
+		return
 	}
-	frame := event(eventType, widget(name, o.uid, o.version, o.spec))
-	c.history = append(c.history, chaosEvent{frame: frame, fault: f, cutAt: c.random.IntN(len(frame))})
-	close(c.changed)
-	c.changed = make(chan struct{})
+	uid := cmp.Or(o.uid, fmt.Sprint("u", c.version))
+	description := c.server.write(change{name: name, uid: uid, spec: spec, isCreated: !exists})
+	if spec == invalidSpec {
+		description = "undecodable " + description
+	}
+	c.objects[name] = chaosObject{uid: uid, spec: spec, description: description}
 }
 
-func (c *chaosCluster) cancelFaults() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for n := range c.history {
-		c.history[n].fault = noFault
+func (c *chaos) sendEvent(w http.ResponseWriter, version int, frame string) bool {
+	if f, hasFault := c.faults.LoadAndDelete(version); hasFault {
+		f.(fault)(w, frame)
+		return false
 	}
-}
-
-func (c *chaosCluster) resourceVersion() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return strconv.Itoa(len(c.history))
-}
-
-// describe returns the result that testInformer.describe is expected to return for the object.
-func (c *chaosCluster) describe(name string) string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	o, exists := c.objects[name]
-	switch {
-	case !exists:
-		return notFound
-	case o.spec == invalidSpec:
-		return fmt.Sprint("undecodable version ", o.version)
-	}
-	return fmt.Sprint("version ", o.version)
-}
-
-func (c *chaosCluster) serve(w http.ResponseWriter, r *http.Request) bool {
-	if kindOf(r) == watchRequest {
-		c.serveWatch(w, r)
-	} else {
-		c.deliver(w, c.list())
-	}
+	fmt.Fprint(w, frame)
+	c.flush(w)
 	return true
 }
 
-func (c *chaosCluster) list() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	var items []string
-	for _, name := range slices.Sorted(maps.Keys(c.objects)) {
-		o := c.objects[name]
-		items = append(items, widget(name, o.uid, o.version, o.spec))
-	}
-	return widgetList(len(c.history), items...)
-}
-
-func (c *chaosCluster) serveWatch(w http.ResponseWriter, r *http.Request) {
-	version, err := strconv.Atoi(r.URL.Query().Get("resourceVersion"))
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
-	}
-	w.(http.Flusher).Flush()
-	for timeout := timeoutOf(r); ; version++ {
-		e, ok := c.awaitEventAfter(version, r.Context().Done(), timeout)
-		if !ok {
-			return
-		}
-		switch e.fault {
-		case noFault:
-			c.deliver(w, e.frame)
-		case expire:
-			c.deliver(w, expiredEvent)
-			return
-		case truncate:
-			c.deliver(w, e.frame[:e.cutAt])
-			return
-		case reset:
-			panic(http.ErrAbortHandler)
-		}
-	}
-}
-
-// awaitEventAfter returns the next event, and clears the event's fault so that it is injected only
-// once. It returns false when the watch ends.
-func (c *chaosCluster) awaitEventAfter(version int, done <-chan struct{}, timeout <-chan time.Time) (chaosEvent, bool) {
-	for {
-		c.mu.Lock()
-		if version < len(c.history) {
-			e := c.history[version]
-			c.history[version].fault = noFault
-			c.mu.Unlock()
-			return e, true
-		}
-		changed := c.changed
-		c.mu.Unlock()
-		select {
-		case <-changed:
-		case <-timeout:
-			return chaosEvent{}, false
-		case <-done:
-			return chaosEvent{}, false
-		}
-	}
-}
-
-func (c *chaosCluster) deliver(w http.ResponseWriter, data string) {
-	fmt.Fprint(w, data)
+// flush sends what was written to a response, and wakes the reader.
+func (c *chaos) flush(w http.ResponseWriter) {
 	w.(http.Flusher).Flush()
 	select {
 	case c.delivering <- struct{}{}:

@@ -35,7 +35,7 @@ type contractFixture struct {
 }
 
 func newContractFixture(t *testing.T, setup string) *contractFixture {
-	f := &contractFixture{t: t, server: &busyServer{fakeServer: newFakeServer(t, nil)}}
+	f := &contractFixture{t: t, server: newQuietServer(t)}
 	f.ctx, f.stop = context.WithCancel(testapi.LogToTest(t.Context(), t))
 	f.server.intercept(f.serve)
 	f.server.write(change{name: "a"})
