@@ -30,6 +30,9 @@ type Entry struct {
 	State KeyState
 	// Since is when the key entered its State or was moved to a higher Priority.
 	Since time.Time
+	// QueuedAt is when a Queued key began to wait for a worker, at any Priority. It is zero in the
+	// other states.
+	QueuedAt time.Time `json:",omitzero"`
 	// Due is when a Delayed key will be enqueued. For a Processing key, Due is the deadline of the
 	// reconcile.
 	Due time.Time
@@ -70,7 +73,7 @@ func (e Entry) Describe() string {
 	case e.State == StateDelayed:
 		return fmt.Sprintf("requeued in %s, or on the next event", until)
 	case e.State == StateQueued:
-		return fmt.Sprintf("has waited for a worker for %s", since)
+		return fmt.Sprintf("has waited for a worker for %s", time.Since(e.QueuedAt).Round(time.Second))
 	case e.State == StateProcessing:
 		return fmt.Sprintf("running for %s", since)
 	}
