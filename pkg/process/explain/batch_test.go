@@ -1,16 +1,12 @@
 package explain
 
 import (
-	"context"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
-
-	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
 // A controller batches a source because that source is busy, so the key almost always has events that wait.
@@ -18,14 +14,7 @@ func TestReadyObjectConvergesDuringAStreamOfBatchedEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		app := webApp("web", ready)
 		f := start(t, setup{cached: []any{app}, live: map[string]any{webPath: app}})
-		var running sync.WaitGroup
-		running.Go(func() {
-			reconcile := func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }
-			if err := f.queue.Run(t.Context(), reconcile); err != nil {
-				t.Error(err)
-			}
-		})
-		t.Cleanup(running.Wait)
+		f.runWorkers(t, 0)
 		toWeb := func(metav1.Object) []cache.ObjectName { return []cache.ObjectName{cache.MetaObjectToName(app)} }
 		handler := f.queue.EnqueueMapped(toWeb).Batch(5*time.Second, nil)
 

@@ -14,7 +14,7 @@
 // A change to an object passes through a pipeline of stages: the watch, the cache, the queue, a
 // worker, and finally the object's status. An explanation names the first stage that has a problem.
 // It consists of a verdict (such as converged, retrying or blocked), the cause, and advice on what
-// to do next.
+// to do next. An object whose key has waited for a worker for a minute is never converged.
 //
 // Error messages and condition messages can contain text that a tenant wrote. Such a message is
 // escaped, truncated and shown only as the cause. The advice is never copied from a message.

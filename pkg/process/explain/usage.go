@@ -65,6 +65,20 @@ func busiestNamespace(recent iter.Seq[controller.Outcome], entries []controller.
 	return largestConsumers(byNamespace, total)[0], period
 }
 
+// meanDuration returns the mean duration of the reconciles that have ended within the given period
+// before now. It returns false if there are none.
+func meanDuration(recent iter.Seq[controller.Outcome], period time.Duration) (time.Duration, bool) {
+	var total time.Duration
+	var count int
+	for o := range recent {
+		if time.Since(o.StartTime.Add(o.Duration)) <= period {
+			total += o.Duration
+			count++
+		}
+	}
+	return total / time.Duration(max(count, 1)), count > 0
+}
+
 func namespaceLabel(key cache.ObjectName) string { return cmp.Or(key.Namespace, "(cluster-scoped)") }
 
 // visitWorkerTime calls visit with the time that each finished or running reconcile took during the
