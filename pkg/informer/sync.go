@@ -52,7 +52,10 @@ func WaitForCacheSync(ctx context.Context, informers ...*Informer) error {
 	return errors.Join(err, pending)
 }
 
-var errUnconfirmed = errors.New("not confirmed by a consistent read yet")
+var (
+	errNotListed   = errors.New("not listed yet")
+	errUnconfirmed = errors.New("not confirmed by a consistent read yet")
+)
 
 // syncError returns the reason why this informer's cache is not ready to be read, or nil if it is
 // ready. SyncError wraps the result with the name of the resource.
@@ -61,7 +64,7 @@ func (i *Informer) syncError() error {
 		return errors.New("the informer has stopped")
 	}
 	if !i.HasSynced() && !i.CRDNotInstalled() {
-		return cmp.Or(i.source.tracker.Snapshot().RequestErr, errors.New("not listed yet"))
+		return cmp.Or(i.source.tracker.Snapshot().RequestErr, errNotListed)
 	}
 	if i.checker.IsConfirmed() {
 		return nil
