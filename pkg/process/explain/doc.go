@@ -33,5 +33,5 @@
 //     fails, the response says so. For many objects, it lists their namespaces, as far as that is
 //     cheaper than single reads. It does not repeat a kind of query that has timed out.
 //   - The object list on the web page does not query the API server. For each controller, it reuses
-//     the query results of up to 1,000 recently explained objects.
+//     the problems that queries have found for up to 1,000 recently explained objects.
 package explain

@@ -51,7 +51,11 @@ func (v *controllerView) explain(key cache.ObjectName, result liveResult) diagno
 	live, liveErr := result.diagnosis, result.err
 	s := v.snapshotFor(key)
 	o := v.object(key)
-	if o != nil {
+	switch {
+	case o == nil:
+	case liveErr != nil && live.Stage == "": // a query that has failed refutes no earlier finding
+		live = v.rememberedLive(key, o)
+	default:
 		v.rememberLive(key, o, live)
 	}
 	d := s.diagnose(key, o, live).sanitized()

@@ -110,10 +110,16 @@ type objectVersion struct {
 
 // rememberLive caches live, which is a result of queryLive, for the current resourceVersion of o.
 func (v *controllerView) rememberLive(key cache.ObjectName, o metav1.Object, live diagnosis) {
+	version := objectVersion{key, o.GetResourceVersion()}
+	// Healthy objects must not push the findings for other objects out of the cache.
+	if live.Stage == "" {
+		v.liveResults.Remove(version)
+		return
+	}
 	// The web page's object list does not show steps.
 	live.Steps = nil
 	// Sanitizing also limits the size of the cached result.
-	v.liveResults.Add(objectVersion{key, o.GetResourceVersion()}, live.sanitized())
+	v.liveResults.Add(version, live.sanitized())
 }
 
 // rememberedLive returns the cached result of the last API server query (see queryLive) for o. It
