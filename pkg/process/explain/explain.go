@@ -108,6 +108,8 @@ func (s *snapshot) watchActivity(namespace string) string {
 			activity := " active " + age(w.LastWatchActivity) + " ago"
 			if w.NotInstalled {
 				activity = " not installed"
+			} else if w.Syncing {
+				activity = " syncing"
 			}
 			all = append(all, resource+w.location(namespace)+activity)
 			if w.Lag >= time.Second {
@@ -124,7 +126,7 @@ func (s *snapshot) watchActivity(namespace string) string {
 func (s *snapshot) otherStaleCaches(namespace, cause string) string {
 	var lines []string
 	for _, w := range s.otherWatches {
-		if w.Err == nil || !w.affects(namespace) {
+		if w.Err == nil || w.Syncing || !w.affects(namespace) {
 			continue
 		}
 		if line := status.Sanitize(w.describeError(namespace)); line != cause && len(lines) < maxOtherCacheLines {

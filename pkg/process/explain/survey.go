@@ -80,7 +80,7 @@ func (v *controllerView) survey() *survey {
 func (s *snapshot) diagnoseList() diagnosis {
 	for _, w := range s.watches {
 		switch {
-		case s.standby.Verdict == unknown, !s.isOfPrimaryResource(w):
+		case s.standby.Verdict == unknown, !s.isOfPrimaryResource(w), w.Syncing:
 		case w.Err != nil:
 			return diagnosis{Verdict: broken, Stage: atWatch, Why: w.describeError(""), Do: w.advice()}
 		case w.NotInstalled:

@@ -24,6 +24,7 @@ function mergeNamespaces(watches) {
     const merged = all[watch.Resource + ' ' + watch.Cluster] ||= {...watch, Objects: 0}
     merged.Objects += watch.Objects
     merged.Error ||= watch.Error
+    merged.Syncing ||= watch.Syncing
     merged.Lag = Math.max(merged.Lag, watch.Lag)
     if (watch.LastWatchActivity < merged.LastWatchActivity) merged.LastWatchActivity = watch.LastWatchActivity
   }
@@ -45,6 +46,7 @@ function drawOtherCaches(watches) {
 
 function watchActivity(watch, now) {
   if (watch.NotInstalled && !watch.Error) return 'not installed'
+  if (watch.Syncing && !watch.Error) return 'syncing'
   const lagSeconds = Math.floor(watch.Lag / 1e9)
   if (lagSeconds > 0) return `≥${lagSeconds}s behind`
   return watch.Error ? 'stale' : between(now, watch.LastWatchActivity) + ' ago'
