@@ -61,3 +61,30 @@ func TestOnlyTheLeaderAcceptsARun(t *testing.T) {
 		})
 	}
 }
+
+func TestAWholeNameNeverSelectsASimilarObject(t *testing.T) {
+	for _, test := range []struct {
+		key, text, wantBest string
+		wantNaming          naming
+	}{
+		{"shop/api-1", "shop/api", "", namesNothing},
+		{"workshop/api", "shop/api", "", namesNothing},
+		{"shop/api-1", "webapp/api", "", namesNothing},
+		{"shop/api-1", "webapp/shop/api", "", namesNothing},
+		{"shop/api-1", "mail/inbox", "", namesNothing},
+		{"acme-test", "acme", "", namesNothing},
+		{"acme-test", "acme-test", "acme-test", ""},
+		{"acme-test", "quota", "acme-test", namesAPart},
+		{"shop/api-1", "api", "shop/api-1", namesAPart},
+		{"shop/api-1", "shop/", "shop/api-1", namesAPart},
+		{"shop/api-1", "quota shop/small", "shop/api-1", namesAPart},
+		{"shop/api-1", "", "shop/api-1", ""},
+	} {
+		s := &survey{overview: overview{Kind: "webapps.platform.tejo.dev"}, diagnoses: []diagnosis{{Key: test.key}}}
+		s.searchTexts = func() []string { return []string{test.key + " exceeds the quota shop/small"} }
+
+		if p := s.pipeline(filter{text: test.text}); p.Best != test.wantBest || p.Naming != test.wantNaming {
+			t.Errorf("%q beside %s: got %q and %q, want %q and %q", test.text, test.key, p.Best, p.Naming, test.wantBest, test.wantNaming)
+		}
+	}
+}

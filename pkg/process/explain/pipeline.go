@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,11 +25,24 @@ type pipeline struct {
 	Objects                []diagnosis
 	Matches, Offset, Limit int
 	// Best is the key of the object that the filter's text names, whatever its verdict is, or else
-	// of the first match. It is empty if there is neither.
-	Best string
+	// of the first match. It is empty if there is neither, or if Naming is namesNothing.
+	Best   string
+	Naming naming
 	// Hidden is the number of objects that have the filter's text, but another verdict.
 	Hidden int
 }
+
+// naming says why the text of a filter is not the name of an object. It is "" if an object has that
+// name, or if there is no text.
+type naming string
+
+const (
+	// namesNothing means that the text has the form of a whole key or of TYPE/NAME. No similar
+	// object may take the place of the object that the user has asked for.
+	namesNothing naming = "missing"
+	// namesAPart means that the text can be a part of a key or of a cause.
+	namesAPart naming = "part"
+)
 
 // filter selects the objects that the web page lists. The zero value selects the first objects.
 type filter struct {
@@ -42,6 +56,7 @@ type search struct {
 	filter  filter
 	matches []*diagnosis
 	best    string // see pipeline.Best
+	naming  naming // see pipeline.Naming
 	hidden  int    // see pipeline.Hidden
 }
 
@@ -63,6 +78,7 @@ func (s *survey) pipeline(f filter) pipeline {
 		Offset:   min(max(f.offset, 0), lastPage),
 		Limit:    maxListedObjects,
 		Best:     last.best,
+		Naming:   last.naming,
 		Hidden:   last.hidden,
 	}
 	for _, d := range matches[p.Offset:min(p.Offset+p.Limit, len(matches))] {
@@ -104,7 +120,26 @@ func (s *survey) search(f filter) *search {
 		copy(result.matches[1:], result.matches[:n])
 		result.matches[0] = best
 	}
+	switch {
+	case text == "", best != nil && exactness(best.Key, text, name) > 0:
+	case isWholeName(text, best):
+		result.best, result.naming = "", namesNothing
+	default:
+		result.naming = namesAPart
+	}
 	return result
+}
+
+// pathOfNames matches NAMESPACE/NAME, TYPE/NAME and TYPE/NAMESPACE/NAME.
+var pathOfNames = regexp.MustCompile(`^[^\s/]+(/[^\s/]+){1,2}$`)
+
+// isWholeName reports whether text has a form that identifies one object. A text without a slash
+// has that form if it is in the key of a cluster-scoped object. firstMatch can be nil.
+func isWholeName(text string, firstMatch *diagnosis) bool {
+	if firstMatch != nil && !strings.Contains(firstMatch.Key, "/") && strings.Contains(strings.ToLower(firstMatch.Key), text) {
+		return true
+	}
+	return pathOfNames.MatchString(text)
 }
 
 // exactness returns 2 if the user has typed the whole key, 1 for the whole name, and otherwise 0.

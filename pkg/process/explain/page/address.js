@@ -28,10 +28,12 @@ export function keyIn({hash}) {
 // wasAutomatic reports whether the page itself has put the key into the address, before a reload.
 export const wasAutomatic = () => history.state?.isAutomatic ?? false
 
-// writeAddress replaces the address, without a new entry in the browser's history.
-export function writeAddress({filter, selection: {key, isAutomatic}}) {
+// writeAddress writes the filter and the selection to the address. If isChoice is true and the
+// address changes, the browser's history gets a new entry, so that Back undoes the choice.
+export function writeAddress({filter, selection: {key, isAutomatic}}, isChoice) {
   const address = new URL(location)
   address.search = new URLSearchParams(Object.entries({kind, ...filter}).filter(([, v]) => v))
   address.hash = key && linkTo(key)
-  history.replaceState({isAutomatic}, '', address)
+  if (isChoice && address.href != location.href) history.pushState({isAutomatic}, '', address)
+  else history.replaceState({isAutomatic}, '', address)
 }

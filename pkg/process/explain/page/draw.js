@@ -2,35 +2,29 @@
 
 import {$, drawRows, setText} from './dom.js'
 import {between, interval, number, timeOfDay, withoutGroup} from './format.js'
+import {keepView} from './scroll.js'
 import {drawStages} from './stages.js'
 import {condition} from './state.js'
 
 const verdicts = ['broken', 'blocked', 'paused', 'unknown', 'retrying', 'failed', 'progressing', 'converged']
 
-export function draw(state) {
+export const draw = state => keepView(() => drawPage(state))
+
+function drawPage(state) {
   const {pipeline, filter, selection} = state, trust = condition(state)
   const [title, detail = ''] = headline(trust, pipeline)
-  const hasBecomeOld = trust.name == 'old' && document.body.dataset.state != 'old'
-  const wasSubjectInView = hasBecomeOld && $('#subject').getBoundingClientRect().top > 0
   document.body.dataset.state = trust.name
   setText($('h1'), title)
   setText($('#process'), detail)
   drawDiagnosis(selection, trust)
-  if (trust.name == 'old') makeRoomForHeader(wasSubjectInView)
   if (!pipeline) return
+  const isSimilar = pipeline.Naming == 'part' && pipeline.Best == selection.key
+  setText($('#similar'), isSimilar ? 'No object has that name. This is the best match.' : '')
   drawControllers(pipeline)
   drawVerdicts(pipeline, filter)
   drawPaging(pipeline, filter, trust)
   drawObjects(pipeline, selection)
   drawStages(pipeline, selection.key)
-}
-
-// makeRoomForHeader keeps the diagnosis below the header, which stays in view while the data is old.
-function makeRoomForHeader(shouldScroll) {
-  const {height} = $('header').getBoundingClientRect()
-  document.body.style.setProperty('--header', height + 'px')
-  const covered = height + 20 - $('#subject').getBoundingClientRect().top
-  if (shouldScroll && covered > 0) scrollBy(0, -covered)
 }
 
 const total = ({Verdicts}) => Object.values(Verdicts).reduce((sum, n) => sum + n, 0)
@@ -47,6 +41,7 @@ function headline({name, since, cause}, pipeline) {
       return [`Cannot list the ${resource}`, cause]
   }
   if (pipeline.Standby.Why) return [pipeline.Standby.Why, pipeline.Standby.Do]
+  if (name == 'starting') return ['The controller is starting', 'It is filling its caches.']
   const all = total(pipeline), converged = pipeline.Verdicts.converged ?? 0
   if (all == 0) return [`There are no ${resource}`]
   const part = converged == all ? 'All' : number(converged) + ' of'
@@ -81,13 +76,17 @@ function drawVerdicts({Verdicts}, filter) {
 function drawPaging(pipeline, filter, trust) {
   const {Matches, Hidden, Offset, Objects} = pipeline, end = Offset + Objects.length
   const hasPages = Objects.length < Matches, all = total(pipeline)
+  const isIncomplete = ['unlisted', 'starting'].includes(trust.name)
   let count = ''
   if (hasPages) count = `${number(Offset + 1)} to ${number(end)} of ${number(Matches)}`
   else if (Matches == 0 && all > 0) count = 'No object matches'
   else if (Matches < all) count = `${number(Matches)} of ${number(all)}`
-  else if (trust.name == 'unlisted') count = 'Objects can be missing from this list'
+  else if (isIncomplete) count = 'Objects can be missing from this list'
   if (Hidden && filter.verdict && filter.find.trim()) {
     count = `${Matches ? count + '. ' : ''}The filter “${filter.verdict}” hides ${number(Hidden)} ${Hidden == 1 ? 'match' : 'matches'}`
+  }
+  if (pipeline.Naming == 'missing' && !isIncomplete) {
+    count = 'No object has that name' + (Matches ? `. Similar: ${count || number(Matches)}` : '')
   }
   setText($('#count'), count)
   $('#paging').hidden = !count

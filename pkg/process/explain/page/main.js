@@ -1,13 +1,17 @@
 // This module changes the page's state when a response arrives or the user acts, and then has the
 // page drawn. It polls debug/pipeline for the stages and the object list, and debug/explain for the
 // diagnosis of the selected object.
+//
+// Back undoes the user's last choice: an object, a verdict, a page of the list, or a search. A
+// search lasts from its first letter until Enter. What the page changes by itself is no choice.
 
-import {filterInAddress, keyIn, linkTo, wasAutomatic, writeAddress} from './address.js'
+import {filterInAddress, keyIn, wasAutomatic, writeAddress} from './address.js'
 import {$} from './dom.js'
 import {draw} from './draw.js'
 import {timeOfDay} from './format.js'
 import {enqueue, getExplanation, getPipeline, poll} from './requests.js'
-import {keyToSelect, newSelection, state} from './state.js'
+import {reveal} from './scroll.js'
+import {isRunOutdated, keyToSelect, newSelection, state} from './state.js'
 
 // These pauses are in milliseconds. BenchmarkPage in page_bench_test.go uses the same values.
 const refreshPipeline = poll(updatePipeline, 500)
@@ -43,14 +47,16 @@ function acceptPipeline(pipeline, filter) {
   const key = keyToSelect(state)
   if (key != state.selection.key) select(key, true)
   // The button that would end the filter disappears with the last object of its verdict.
-  if (filter.verdict && !pipeline.Verdicts[filter.verdict]) setFilter({verdict: ''})
+  if (filter.verdict && !pipeline.Verdicts[filter.verdict]) setFilter({verdict: ''}, false)
 }
 
 async function updateExplanation() {
   const {selection} = state
   if (!selection.key) return
   try {
-    Object.assign(selection, {explanation: await getExplanation(selection.key), error: null})
+    const explanation = await getExplanation(selection.key)
+    if (isRunOutdated(selection, explanation)) selection.run = null
+    Object.assign(selection, {explanation, error: null})
   } catch (error) {
     selection.error = error
   }
@@ -69,36 +75,51 @@ async function examineNextRow() {
 
 // Actions
 
-function select(key, isAutomatic) {
+function select(key, isAutomatic, isChoice = false) {
   if (key != state.selection.key) {
     state.selection = newSelection(key, isAutomatic)
     $('aside').scrollTop = 0
   }
   state.selection.isAutomatic = isAutomatic
-  writeAddress(state)
+  writeAddress(state, isChoice)
   refreshExplanation()
   draw(state)
 }
 
-// choose selects an object for the user, and brings its diagnosis into view.
-function choose(key) {
-  if (key != keyIn(location)) history.pushState(null, '', linkTo(key))
-  select(key, false)
-  $('aside').focus({preventScroll: true})
-  $('aside').scrollIntoView({block: 'nearest'})
+// choose selects an object for the user, and brings its diagnosis into view. Without a key, it shows
+// the line that says why there is no object.
+function choose(key, isChoice = true) {
+  state.isSearching = false
+  select(key, false, isChoice)
+  if (key) $('aside').focus({preventScroll: true})
+  draw(state) // the layout depends on the focus
+  reveal($(key ? 'aside' : '#paging'))
 }
 
-// chooseBestMatch chooses the object whose key or name the user has typed, or else the first match.
-// It sends its own request, because the list can still be the one for an earlier text.
+function search(find) {
+  setFilter({find}, !state.isSearching)
+  state.isSearching = true
+}
+
+function chooseFilter(change) {
+  state.isSearching = false
+  setFilter(change, true)
+}
+
+// chooseBestMatch chooses the object whose key or name the user has typed, or else the best match
+// if there is one. It sends its own request, because the list can still be for an earlier text.
 async function chooseBestMatch() {
   const {filter, selection} = state
   const pipeline = await getPipeline(filter).catch(() => null) // the poll reports the failure
   const hasChosenAnother = state.selection != selection && !state.selection.isAutomatic
-  if (filter == state.filter && !hasChosenAnother && pipeline?.Best) choose(pipeline.Best)
+  if (!pipeline || filter != state.filter || hasChosenAnother) return
+  acceptPipeline(pipeline, filter)
+  choose(pipeline.Best, !state.isSearching)
 }
 
 // showAddress makes the page follow an address that the browser has changed, as for Back.
 function showAddress() {
+  state.isSearching = false
   state.filter = filterInAddress()
   $('input').value = state.filter.find
   refreshPipeline()
@@ -107,30 +128,32 @@ function showAddress() {
 
 function turnPage(button, direction) {
   const {Offset, Limit} = state.pipeline
-  if (button.ariaDisabled != 'true') setFilter({offset: Math.max(0, Offset + direction * Limit)})
+  if (button.ariaDisabled != 'true') chooseFilter({offset: Math.max(0, Offset + direction * Limit)})
 }
 
-function setFilter(change) {
+function setFilter(change, isChoice) {
   state.filter = {...state.filter, offset: 0, ...change}
   refreshPipeline()
-  writeAddress(state)
+  writeAddress(state, isChoice)
 }
 
 async function reconcileNow() {
   const {selection} = state
   select(selection.key, false) // so that the result stays in view
   const {key} = selection, run = selection.run = {} // a later click replaces it
-  const report = (style, text) => {
-    Object.assign(run, {style, text})
+  const report = (style, text, hasFailed = false) => {
+    Object.assign(run, {style, text, hasFailed})
     draw(state)
   }
   report('', `Waiting for the controller to enqueue ${key}`)
+  $('#run').focus({preventScroll: true}) // Safari does not focus a button on a click
+  reveal($('#action'))
   try {
     await enqueue(key)
     report('converged', `Enqueued ${key} at ${timeOfDay(Date.now())}`)
   } catch ({message, refusal}) {
-    if (refusal == null) report('retrying', `Cannot tell whether ${key} was enqueued. ${message}`)
-    else report('broken', `Cannot enqueue ${key}: ${refusal || message}`)
+    if (refusal == null) report('retrying', `Cannot tell whether ${key} was enqueued. ${message}`, true)
+    else report('broken', `Cannot enqueue ${key}: ${refusal || message}`, true)
   }
   refreshExplanation()
 }
@@ -138,13 +161,13 @@ async function reconcileNow() {
 // Events
 
 $('input').value = state.filter.find
-$('input').oninput = event => setFilter({find: event.target.value})
+$('input').oninput = event => search(event.target.value)
 $('input').onkeydown = event => {
   if (event.key == 'Enter') chooseBestMatch()
 }
 $('#verdicts').onclick = event => {
   const verdict = event.target.closest('button').classList[0]
-  setFilter({verdict: verdict == state.filter.verdict ? '' : verdict})
+  chooseFilter({verdict: verdict == state.filter.verdict ? '' : verdict})
 }
 $('#previous').onclick = () => turnPage($('#previous'), -1)
 $('#next').onclick = () => turnPage($('#next'), 1)
@@ -157,6 +180,11 @@ onclick = event => {
   if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return
   event.preventDefault()
   choose(keyIn(link))
+}
+for (const details of document.querySelectorAll('details')) {
+  details.ontoggle = () => {
+    if (details.open) reveal(details.querySelector('p'))
+  }
 }
 onpopstate = showAddress
 document.onvisibilitychange = () => {

@@ -13,15 +13,16 @@ export function newSelection(key, isAutomatic) {
     isAutomatic,       // whether the page has selected the object, and not the user
     explanation: null, // the latest response of debug/explain
     error: null,       // why the latest request for the explanation has failed
-    run: null,         // the result of "Reconcile now", as {style, text}
+    run: null,         // the result of "Reconcile now", as {style, text, hasFailed}
   }
 }
 
 export const state = {
-  pipeline: null,   // the latest response of debug/pipeline, which pipeline.go defines
-  time: Date.now(), // when the controller collected that data, on the browser's clock
-  error: null,      // why the latest request for debug/pipeline has failed
-  examined: 0,      // how many rows the page has asked to have examined
+  pipeline: null,     // the latest response of debug/pipeline, which pipeline.go defines
+  time: Date.now(),   // when the controller collected that data, on the browser's clock
+  error: null,        // why the latest request for debug/pipeline has failed
+  examined: 0,        // how many rows the page has asked to have examined
+  isSearching: false, // whether the user's latest choice was to type in Find
   filter: filterInAddress(),
   selection: newSelection(keyIn(location), wasAutomatic()),
 }
@@ -31,6 +32,7 @@ export const state = {
 //   {name: 'current'}
 //   {name: 'old', since, cause}  the controller has delivered no data after the time since
 //   {name: 'unlisted', cause}    the objects cannot be listed
+//   {name: 'starting'}           the controller is still filling its caches
 //   {name: 'loading'}            the first response is on its way
 //
 // It depends on the clock, so data becomes old even if no request ever ends.
@@ -45,7 +47,19 @@ export function condition({pipeline, time, error}) {
     return {name: 'old', since: time, cause}
   }
   const {Why, Do} = pipeline.Unlisted
-  return Why ? {name: 'unlisted', cause: Why + '\n' + Do} : {name: 'current'}
+  if (Why) return {name: 'unlisted', cause: Why + '\n' + Do}
+  return {name: pipeline.Watches?.some(watch => watch.Syncing) ? 'starting' : 'current'}
+}
+
+const refusesRun = verdict => ['paused', 'unknown'].includes(verdict)
+
+// isRunOutdated reports whether a new explanation outdates a failure of "Reconcile now". It does if
+// the controller responds again, or if the verdict changes, unless that change is what explains
+// the failure.
+export function isRunOutdated({run, explanation, error}, {Verdict}) {
+  if (!run?.hasFailed) return false
+  const before = explanation?.Verdict ?? Verdict
+  return error != null || (before != Verdict && (refusesRun(before) || !refusesRun(Verdict)))
 }
 
 const needsAttention = d => ['broken', 'blocked', 'retrying'].includes(d.Verdict)
