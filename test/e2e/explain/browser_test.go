@@ -25,7 +25,43 @@ import (
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
-// browser is a tab of a headless Chromium.
+// chromium is the headless browser that the tests share. It runs for as long as a test has a tab in it.
+var chromium struct {
+	sync.Mutex
+	tabs int
+	root context.Context
+	stop func()
+}
+
+// useChromium returns the context of the shared browser, which runs at least until the test ends.
+func useChromium(t *testing.T) context.Context {
+	t.Helper()
+	path := e2e.LookPath(t, "chromium")
+	chromium.Lock()
+	defer chromium.Unlock()
+	if chromium.tabs == 0 {
+		options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path),
+			chromedp.DisableGPU, chromedp.Flag("disable-component-update", true), chromedp.StartTimeout(3*time.Minute))
+		allocator, stopAllocator := chromedp.NewExecAllocator(context.Background(), options...)
+		root, closeRoot := chromedp.NewContext(allocator)
+		chromium.root, chromium.stop = root, func() { closeRoot(); stopAllocator() }
+		if err := chromedp.Do(root); err != nil {
+			chromium.stop()
+			t.Fatal(err)
+		}
+	}
+	chromium.tabs++
+	t.Cleanup(func() {
+		chromium.Lock()
+		defer chromium.Unlock()
+		if chromium.tabs--; chromium.tabs == 0 {
+			chromium.stop()
+		}
+	})
+	return chromium.root
+}
+
+// browser is a tab of the shared Chromium, with its own window, history and connections.
 type browser struct {
 	*testing.T
 	tab       context.Context
@@ -35,11 +71,7 @@ type browser struct {
 
 func newBrowser(t *testing.T) *browser {
 	t.Helper()
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(e2e.LookPath(t, "chromium")),
-		chromedp.DisableGPU, chromedp.Flag("disable-component-update", true), chromedp.StartTimeout(3*time.Minute))
-	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
-	t.Cleanup(stop)
-	tab, closeTab := chromedp.NewContext(allocator)
+	tab, closeTab := chromedp.NewContext(useChromium(t), chromedp.WithNewBrowserContext())
 	t.Cleanup(closeTab)
 
 	b := &browser{T: t, tab: tab}
@@ -52,6 +84,11 @@ func newBrowser(t *testing.T) *browser {
 		}
 	})
 	if err != nil {
+		t.Fatal(err)
+	}
+	// Only one window has the focus, and the others would get no focus events.
+	hasFocus := emulation.SetFocusEmulationEnabledParams{Enabled: true}
+	if _, err := chromedp.Call(tab, emulation.SetFocusEmulationEnabled, hasFocus); err != nil {
 		t.Fatal(err)
 	}
 	return b
