@@ -1,11 +1,16 @@
 package explain
 
 import (
+	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp/kb"
 	appsv1 "k8s.io/api/apps/v1"
@@ -34,7 +39,6 @@ type livePage struct {
 func TestLivePage(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
-	b.show(1360, 850, "light") // starts the browser
 	control := e2e.SharedControlPlane(t)
 
 	for _, test := range []struct {
@@ -44,6 +48,8 @@ func TestLivePage(t *testing.T) {
 		{"the controller hangs or stops", livePage.checkOldData},
 		{"the port-forward stalls or dies", livePage.checkPortForward},
 		{"the list fails", livePage.checkFailingList},
+		{"the controller starts", livePage.checkStart},
+		{"a list of pods fails", livePage.checkFailingListOfPods},
 		{"the diagnosis and its button", livePage.checkDiagnosis},
 		{"the automatic selection", livePage.checkAutomaticSelection},
 		{"a paused object", livePage.checkPaused},
@@ -132,6 +138,7 @@ func (p livePage) checkOldData() {
 	p.shows("aside", "has converged", "Cannot tell whether "+p.key("web")+" was enqueued. The controller does not respond")
 	p.f.RunBinary(p.f.ControlPlane.KubeconfigFile(), "--leader-elect=false", "--debug-bind-address="+process.DebugAddress)
 	p.waitUntilCurrent()
+	p.until("the failure to go", "document.querySelector('#run-result').innerText == ''")
 }
 
 func (p livePage) checkFailingList() {
@@ -161,6 +168,68 @@ func (p livePage) checkFailingList() {
 		p.open(server.URL + "?kind=nodes")
 		p.shows("header", "Cannot list the objects", `kind="nodes": want one of`)
 	}
+}
+
+func (p livePage) checkStart() {
+	apps, err := informer.New[*v1alpha1.WebApp](p.f.ControlPlane.Config(), webapp.Resource, informer.Options{
+		Namespace: p.f.Namespace, IdleTimeout: time.Hour, // so that a slow test is not taken for a list that hangs
+	})
+	p.f.Must(err)
+	p.open(p.serve(p.f.ControlPlane.Config(), apps) + "#" + p.key("web"))
+
+	p.shows("h1", "The controller is starting")
+	p.shows("aside", "the controller is starting")
+	p.until("no sign of a fault", "!/stale|Fix |Cannot/.test(document.body.innerText)")
+	p.f.RunInformer(apps)
+	p.shows("h1", "There are no webapps")
+}
+
+// serve returns the URL of the page of a controller without workers. config is for the queries of its diagnoses.
+func (p livePage) serve(config *rest.Config, apps *informer.Informer) string {
+	queue := controller.NewQueue("webapp", controller.Options{})
+	p.Cleanup(queue.ShutDown)
+	handler, err := explain.NewHandler(config, nil, nil)
+	p.f.Must(err)
+	_, err = handler.Add(explain.Target{Resource: webapp.Resource, Queue: queue, Informers: []*informer.Informer{apps}})
+	p.f.Must(err)
+	server := httptest.NewServer(handler)
+	p.Cleanup(server.Close)
+	return server.URL + "/"
+}
+
+// checkFailingListOfPods creates a pod that cannot pull its image, and then lets the list of pods time out in "explain KIND".
+func (p livePage) checkFailingListOfPods() {
+	startFailingImagePull(p.f)
+	var timesOut atomic.Bool
+	config := rest.CopyConfig(p.f.ControlPlane.Config())
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return podListTimeout{next, &timesOut} })
+	url := p.serve(config, e2e.SyncedInformer[*v1alpha1.WebApp](p.f, config, webapp.Resource, informer.Options{Namespace: p.f.Namespace}))
+	p.open(url + "#other/object") // so that the page asks for no diagnosis of the WebApp
+	p.shows("#verdicts", "1 blocked")
+
+	timesOut.Store(true)
+	subjects := strings.NewReader(fmt.Sprintf(`[{"Namespace": %q, "Name": "web"}]`, p.f.Namespace))
+	response, err := http.Post(url+"debug/explain", "application/json", subjects)
+	p.f.Must(err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	p.f.Must(err)
+	p.f.Check("the explanation", e2e.Contains(string(text), "blocked: cannot pull the image", "deadline exceeded"))
+	p.open(url + "#" + p.key("web"))
+	p.shows("main", "1 blocked", "/web is blocked", "deadline exceeded")
+}
+
+// podListTimeout fails the lists of pods at once while isOn is true.
+type podListTimeout struct {
+	next http.RoundTripper
+	isOn *atomic.Bool
+}
+
+func (t podListTimeout) RoundTrip(r *http.Request) (*http.Response, error) {
+	if t.isOn.Load() && strings.HasSuffix(r.URL.Path, "/pods") {
+		return nil, context.DeadlineExceeded
+	}
+	return t.next.RoundTrip(r)
 }
 
 func (p livePage) checkDiagnosis() {

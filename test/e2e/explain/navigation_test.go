@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller"
@@ -42,7 +44,13 @@ func (p livePage) checkNavigation() {
 		informer.Options{Namespace: p.f.Namespace})
 	queue := controller.NewQueue("still", controller.Options{})
 	p.Cleanup(queue.ShutDown)
-	handler := explainHandler(p.f, nil, explain.Target{Resource: webapp.Resource, Queue: queue, Informers: []*informer.Informer{apps}})
+	succeed := func(context.Context, cache.ObjectName) (controller.Result, error) { return controller.Result{}, nil }
+	for range 4 { // so that the diagnosis of api is tall
+		queue.Add(cache.NewObjectName(p.f.Namespace, "api"))
+		queue.ProcessNextItem(p.Context(), succeed)
+	}
+	handler := explainHandler(p.f, nil,
+		explain.Target{Resource: webapp.Resource, Queue: queue, Informers: []*informer.Informer{apps}, Pausable: true})
 	still := stillPage{livePage: p, isDown: &atomic.Bool{}}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if still.isDown.Load() {
@@ -54,6 +62,16 @@ func (p livePage) checkNavigation() {
 	still.url = server.URL + "/"
 
 	still.checkFind()
+	for _, size := range windowSizes {
+		p.Logf("in a window of %v", size)
+		p.show(size.width, size.height, "light")
+		still.checkBackUndoesEachChoice()
+		still.checkMissingName()
+		still.checkFindStaysInPlace()
+		still.checkAnswerIsInView()
+		still.checkFocusIsInViewOfOldData()
+	}
+	p.show(1360, 850, "light")
 	still.checkTallDiagnosis()
 	still.checkOldDataCoversNothing()
 	still.checkStagesOnAPhone()

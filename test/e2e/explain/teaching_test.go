@@ -53,6 +53,7 @@ func TestTeachingPage(t *testing.T) {
 	p.want("getComputedStyle(document.querySelector('.chip.new')).animationName", "none")
 	p.checkSmallPhone()
 	p.checkFocusAtTheEnds()
+	p.checkHighlightIsInView()
 
 	if *update {
 		for _, scheme := range []string{"light", "dark"} {
@@ -160,6 +161,29 @@ func (p teachingPage) checkSmallPhone() {
 			part.scrollIntoView()
 			return `+covered+`(part)
 		}).map(part => part.className) + '], width: ' + document.scrollingElement.scrollWidth`, "covered: [], width: 320")
+	}
+}
+
+// checkHighlightIsInView reaches every step with Next and by its address, and wants the sentence and the highlighted part in view.
+func (p teachingPage) checkHighlightIsInView() {
+	const walk = `(go => {
+		const $ = selector => document.querySelector(selector)
+		const steps = JSON.parse($('#recording').textContent).Scenes.flatMap(({ID, Steps}) => Steps.map((_, n) => '#' + ID + '/' + (n + 1)))
+		return 'hidden: [' + steps.slice(1).filter(step => {
+			go(step)
+			return location.hash != step || ![$('#sentence'), $('.active') ?? $('#next')].every(` + isInView + `)
+		}) + ']'
+	})`
+	sizes := append([]struct{ width, height int64 }{{375, 641}, {390, 844}, {1280, 480}, {667, 375}}, windowSizes...)
+	for _, size := range sizes {
+		p.Logf("in a window of %v", size)
+		p.show(size.width, size.height, "light", &emulation.MediaFeature{Name: "prefers-reduced-motion", Value: "reduce"})
+		// Each walk has a new document, because the browser limits how often a document may change its address.
+		p.open(p.url)
+		p.want(walk+"(() => document.querySelector('#next').click())", "hidden: []")
+		p.open(p.url + "#silent/4")
+		p.untilInView(".active")
+		p.want(walk+"(step => (scrollTo(0, 0), history.replaceState(null, '', step), onhashchange()))", "hidden: []")
 	}
 }
 
