@@ -47,16 +47,16 @@ func (d diagnosis) String() string {
 // explain returns the full diagnosis of the object with the given key, including the Steps that
 // describe each stage of the controller. If a query of the API server has failed, the error is
 // reported as an additional step. explain reads the cache, for which queryLive has waited.
-func (v *controllerView) explain(key cache.ObjectName, result liveResult) diagnosis {
+func (t *addedTarget) explain(key cache.ObjectName, result liveResult) diagnosis {
 	live, liveErr := result.diagnosis, result.err
-	s := v.snapshotFor(key)
-	o := v.object(key)
+	s := t.snapshotFor(key)
+	o := t.object(key)
 	switch {
 	case o == nil:
 	case liveErr != nil && live.Stage == "": // a query that has failed refutes no earlier finding
-		live = v.rememberedLive(key, o)
+		live = t.rememberedLive(key, o)
 	default:
-		v.rememberLive(key, o, live)
+		t.rememberLive(key, o, live)
 	}
 	d := s.diagnose(key, o, live).sanitized()
 
@@ -76,7 +76,7 @@ func (v *controllerView) explain(key cache.ObjectName, result liveResult) diagno
 // stepsUpTo returns one step (a line of the explanation) for each stage that the object o has
 // reached. The stages are leader, watch, cache, queue, worker and status, and the result ends at
 // d.Stage. The last step is marked as current unless the object has converged.
-func (s *snapshot) stepsUpTo(d diagnosis, key cache.ObjectName, o metav1.Object) []step {
+func (s *controllerState) stepsUpTo(d diagnosis, key cache.ObjectName, o metav1.Object) []step {
 	steps := []step{
 		{markPassed, atLeader, cmp.Or(status.Sanitize(s.standby.Why), "this process is the leader")},
 		{markPassed, atWatch, s.watchActivity(key.Namespace)},
@@ -99,7 +99,7 @@ func (s *snapshot) stepsUpTo(d diagnosis, key cache.ObjectName, o metav1.Object)
 // watchActivity returns a line that says how long ago each watch was last active, such as "webapps
 // active 1s ago". It includes only the informers that objects in the given namespace depend on.
 // Each watch that lags gets an additional line.
-func (s *snapshot) watchActivity(namespace string) string {
+func (s *controllerState) watchActivity(namespace string) string {
 	var all []string
 	var lags string
 	for _, w := range s.watches {
@@ -123,7 +123,7 @@ func (s *snapshot) watchActivity(namespace string) string {
 // otherStaleCaches returns one line for each stale cache in this process that the controller has
 // not declared as required. These caches do not affect the verdict, because it is unknown whether a
 // reconcile reads them. To avoid repetition, it omits a line that equals the given cause.
-func (s *snapshot) otherStaleCaches(namespace, cause string) string {
+func (s *controllerState) otherStaleCaches(namespace, cause string) string {
 	var lines []string
 	for _, w := range s.otherWatches {
 		if w.Err == nil || w.Syncing || !w.affects(namespace) {
@@ -139,7 +139,7 @@ func (s *snapshot) otherStaleCaches(namespace, cause string) string {
 // describeReconciles describes the most recent reconciles of key, newest first. Each reconcile
 // takes two lines: its outcome, and the events that triggered it. If the key is failing, an initial
 // line says for how long.
-func (s *snapshot) describeReconciles(key cache.ObjectName) string {
+func (s *controllerState) describeReconciles(key cache.ObjectName) string {
 	var entries []string
 	last := s.entries[key].Last
 	if last.ConsecutiveFailures > 0 {

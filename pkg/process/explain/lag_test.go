@@ -19,7 +19,7 @@ func TestLagHasALineAndAdvice(t *testing.T) {
 		},
 		affects: func(string) bool { return true },
 	}
-	s := &snapshot{watches: []watchStatus{late}}
+	s := &controllerState{watches: []watchStatus{late}}
 	if got, want := s.watchActivity("prod"), "\npods at least 45s behind"; !strings.HasSuffix(got, want) {
 		t.Errorf("got the step %q, want the line %q", got, want)
 	}

@@ -36,7 +36,7 @@ func BenchmarkPage(b *testing.B) {
 func benchmarkPage(b *testing.B, failure error, find string) {
 	handler := handlerWithManyObjects(b, 10_000, failure)
 	refresh := func() { serve(handler, http.MethodGet, "/debug/pipeline?kind=webapp&find="+find) }
-	shared := handler.surveys[handler.views[0]]
+	shared := handler.lists[handler.targets[0]]
 	refresh()
 	runtime.GC()
 

@@ -9,7 +9,7 @@ import (
 )
 
 func TestSearchPrefersWhatIsNamedExactly(t *testing.T) {
-	s := &survey{overview: overview{Kind: "webapps.platform.tejo.dev"}}
+	s := &objectList{overview: overview{Kind: "webapps.platform.tejo.dev"}}
 	for n := range 120 {
 		s.diagnoses = append(s.diagnoses, diagnosis{Key: fmt.Sprint("shop/api-", n+1), Verdict: blocked})
 	}
@@ -80,7 +80,7 @@ func TestAWholeNameNeverSelectsASimilarObject(t *testing.T) {
 		{"shop/api-1", "quota shop/small", "shop/api-1", namesAPart},
 		{"shop/api-1", "", "shop/api-1", ""},
 	} {
-		s := &survey{overview: overview{Kind: "webapps.platform.tejo.dev"}, diagnoses: []diagnosis{{Key: test.key}}}
+		s := &objectList{overview: overview{Kind: "webapps.platform.tejo.dev"}, diagnoses: []diagnosis{{Key: test.key}}}
 		s.searchTexts = func() []string { return []string{test.key + " exceeds the quota shop/small"} }
 
 		if p := s.pipeline(filter{text: test.text}); p.Best != test.wantBest || p.Naming != test.wantNaming {

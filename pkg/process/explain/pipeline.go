@@ -60,19 +60,19 @@ type search struct {
 	hidden  int    // see pipeline.Hidden
 }
 
-// pipeline returns the part of the survey that f selects. An offset beyond the last match selects
+// pipeline returns the part of the list that f selects. An offset beyond the last match selects
 // the last page.
-func (s *survey) pipeline(f filter) pipeline {
-	last := s.lastSearch.Load()
+func (l *objectList) pipeline(f filter) pipeline {
+	last := l.lastSearch.Load()
 	if last == nil || last.filter != f {
-		last = s.search(f)
-		s.lastSearch.Store(last)
+		last = l.search(f)
+		l.lastSearch.Store(last)
 	}
 	matches := last.matches
 	lastPage := max(len(matches)-1, 0) / maxListedObjects * maxListedObjects
 	p := pipeline{
-		overview: s.overview,
-		Age:      time.Since(s.Now),
+		overview: l.overview,
+		Age:      time.Since(l.Now),
 		Objects:  []diagnosis{}, // nil would be encoded as null
 		Matches:  len(matches),
 		Offset:   min(max(f.offset, 0), lastPage),
@@ -88,20 +88,20 @@ func (s *survey) pipeline(f filter) pipeline {
 }
 
 // search finds the diagnoses that have the verdict and the text of f, in any case.
-func (s *survey) search(f filter) *search {
+func (l *objectList) search(f filter) *search {
 	text := strings.ToLower(strings.TrimSpace(f.text))
 	// The part before a slash can be a type as well as a namespace, so both readings match.
 	prefix, name, hasSlash := strings.Cut(text, "/")
-	hasType := hasSlash && namesResource(prefix, s.Kind)
+	hasType := hasSlash && namesResource(prefix, l.Kind)
 	if !hasType {
 		name = text
 	}
 	result := &search{filter: f}
 	var best *diagnosis
 	bestRank := 0
-	for n := range s.diagnoses {
-		d := &s.diagnoses[n]
-		hasText := text == "" || strings.Contains(s.searchTexts()[n], text) || (hasType && strings.Contains(strings.ToLower(d.Key), name))
+	for n := range l.diagnoses {
+		d := &l.diagnoses[n]
+		hasText := text == "" || strings.Contains(l.searchTexts()[n], text) || (hasType && strings.Contains(strings.ToLower(d.Key), name))
 		if !hasText {
 			continue
 		}

@@ -15,7 +15,7 @@ import (
 
 // queryPods looks for problems in the pods of objects in one namespace. For a single object, it
 // lists the pods that match its selector. Several objects share one list.
-func (r *liveReader) queryPods(ctx context.Context, namespace string,
+func (r *apiReader) queryPods(ctx context.Context, namespace string,
 	objects map[cache.ObjectName]liveObject) map[cache.ObjectName]liveResult {
 	results := map[cache.ObjectName]liveResult{}
 	clients, err := r.objectClients()
@@ -52,7 +52,7 @@ func (r *liveReader) queryPods(ctx context.Context, namespace string,
 }
 
 // readPodsOf lists the pods of one object. It returns the problems even if the second list fails.
-func (r *liveReader) readPodsOf(ctx context.Context, client rest.Interface, namespace string,
+func (r *apiReader) readPodsOf(ctx context.Context, client rest.Interface, namespace string,
 	live liveObject) (problems, disruptions []podstatus.Problem, err error) {
 	if live.verdict != converged {
 		problems, err = readInTime(ctx, &r.podReads, func(ctx context.Context) ([]podstatus.Problem, error) {

@@ -25,7 +25,7 @@ func hasWaitedLong(e controller.Entry) bool {
 // diagnoseSlowReconcile reports a reconcile that has been running for a while, or a key that waits
 // behind such reconciles. The object's status can be out of date in both cases. Otherwise, it
 // returns the zero diagnosis.
-func (s *snapshot) diagnoseSlowReconcile(e controller.Entry) diagnosis {
+func (s *controllerState) diagnoseSlowReconcile(e controller.Entry) diagnosis {
 	switch {
 	case e.State == controller.StateProcessing && time.Since(e.Since) >= slowReconcile:
 		return diagnosis{Verdict: progressing, Stage: atWorker, Since: e.Since,
@@ -36,17 +36,17 @@ func (s *snapshot) diagnoseSlowReconcile(e controller.Entry) diagnosis {
 	return diagnosis{}
 }
 
-func (s *snapshot) hasSlowReconcile() bool {
+func (s *controllerState) hasSlowReconcile() bool {
 	return len(s.running) > 0 && time.Since(s.running[0].Since) >= slowReconcile
 }
 
-func (s *snapshot) slowReconcileAdvice() string {
+func (s *controllerState) slowReconcileAdvice() string {
 	_, advice := stall.Worker.Describe()
 	return fmt.Sprintf("A reconcile is canceled after %s. %s", s.options.ReconcileTimeout, advice)
 }
 
 // diagnoseWait says how long a queued key has waited, why, and how to shorten the wait.
-func (s *snapshot) diagnoseWait(e controller.Entry) diagnosis {
+func (s *controllerState) diagnoseWait(e controller.Entry) diagnosis {
 	workers, option := pluralize(s.options.Workers, "worker"), "Workers"
 	if s.isAtLimit(e.Key.Namespace) {
 		workers = fmt.Sprintf("%s (at most %d for its namespace)", workers, s.options.WorkersPerNamespace)
@@ -70,13 +70,13 @@ func (s *snapshot) diagnoseWait(e controller.Entry) diagnosis {
 
 // isAtLimit reports whether a namespace holds all the workers that it may use, although the
 // controller has more. Only the default order has such a limit.
-func (s *snapshot) isAtLimit(namespace string) bool {
+func (s *controllerState) isAtLimit(namespace string) bool {
 	limit := s.options.WorkersPerNamespace
 	return s.options.Order == nil && namespace != "" && len(s.runningIn[namespace]) == limit && limit < s.options.Workers
 }
 
 // describeHolders names the reconciles that a queued key is behind. s.running must not be empty.
-func (s *snapshot) describeHolders(queued controller.Entry) string {
+func (s *controllerState) describeHolders(queued controller.Entry) string {
 	if namespace := queued.Key.Namespace; s.isAtLimit(namespace) {
 		own := s.runningIn[namespace]
 		return fmt.Sprintf("its namespace is at its limit of %s, held by %s", pluralize(len(own), "worker"), describeRunning(own))

@@ -75,9 +75,9 @@ func newClients(config *rest.Config) (clients, error) {
 // maxLiveResults is the maximum number of queryLive results that are cached for each controller.
 const maxLiveResults = 1000
 
-// controllerView wraps a Target with the clients and cached query results that the Handler
+// addedTarget wraps a Target with the clients and cached query results that the Handler
 // needs to explain the controller's objects.
-type controllerView struct {
+type addedTarget struct {
 	Target
 	process  process
 	required sets.Set[*informer.Informer] // the elements of Target.Informers
@@ -92,15 +92,15 @@ type controllerView struct {
 	liveResults *lru.Cache
 }
 
-func newControllerView(c Target, p process) *controllerView {
-	v := &controllerView{Target: c, process: p, required: sets.New(c.Informers...), liveResults: lru.New(maxLiveResults)}
-	v.objectClients = sync.OnceValues(func() (clients, error) {
-		if v.cluster() == "" {
+func newAddedTarget(c Target, p process) *addedTarget {
+	t := &addedTarget{Target: c, process: p, required: sets.New(c.Informers...), liveResults: lru.New(maxLiveResults)}
+	t.objectClients = sync.OnceValues(func() (clients, error) {
+		if t.cluster() == "" {
 			return p.clients, nil
 		}
 		return newClients(c.Factory.ClientConfig())
 	})
-	return v
+	return t
 }
 
 type objectVersion struct {
@@ -109,23 +109,23 @@ type objectVersion struct {
 }
 
 // rememberLive caches live, which is a result of queryLive, for the current resourceVersion of o.
-func (v *controllerView) rememberLive(key cache.ObjectName, o metav1.Object, live diagnosis) {
+func (t *addedTarget) rememberLive(key cache.ObjectName, o metav1.Object, live diagnosis) {
 	version := objectVersion{key, o.GetResourceVersion()}
 	// Healthy objects must not push the findings for other objects out of the cache.
 	if live.Stage == "" {
-		v.liveResults.Remove(version)
+		t.liveResults.Remove(version)
 		return
 	}
 	// The web page's object list does not show steps.
 	live.Steps = nil
 	// Sanitizing also limits the size of the cached result.
-	v.liveResults.Add(version, live.sanitized())
+	t.liveResults.Add(version, live.sanitized())
 }
 
 // rememberedLive returns the cached result of the last API server query (see queryLive) for o. It
 // returns the zero diagnosis if no result is cached for the current resourceVersion of o.
-func (v *controllerView) rememberedLive(key cache.ObjectName, o metav1.Object) diagnosis {
-	if live, found := v.liveResults.Get(objectVersion{key, o.GetResourceVersion()}); found {
+func (t *addedTarget) rememberedLive(key cache.ObjectName, o metav1.Object) diagnosis {
+	if live, found := t.liveResults.Get(objectVersion{key, o.GetResourceVersion()}); found {
 		return live.(diagnosis)
 	}
 	return diagnosis{}
@@ -133,40 +133,40 @@ func (v *controllerView) rememberedLive(key cache.ObjectName, o metav1.Object) d
 
 // name returns the controller's resource and group, such as "deployments.apps". If the controller
 // has no resource, it returns the name of the controller's queue.
-func (v *controllerView) name() string {
-	return cmp.Or(v.Resource.GroupResource().String(), v.Queue.Name())
+func (t *addedTarget) name() string {
+	return cmp.Or(t.Resource.GroupResource().String(), t.Queue.Name())
 }
 
 // cluster returns the name of the cluster that contains the controller's objects, or "" for the
 // local cluster.
-func (v *controllerView) cluster() string {
-	if v.Factory == nil {
+func (t *addedTarget) cluster() string {
+	if t.Factory == nil {
 		return ""
 	}
-	return v.Factory.Cluster()
+	return t.Factory.Cluster()
 }
 
 // primaryInformer returns the informer that caches the controller's primary objects in the given
 // namespace, or nil if there is none. If several informers match, it returns the first.
-func (v *controllerView) primaryInformer(namespace string) *informer.Informer {
-	for _, i := range v.Informers {
-		if v.isPrimary(i) && (i.Namespace() == "" || i.Namespace() == namespace) {
+func (t *addedTarget) primaryInformer(namespace string) *informer.Informer {
+	for _, i := range t.Informers {
+		if t.isPrimary(i) && (i.Namespace() == "" || i.Namespace() == namespace) {
 			return i
 		}
 	}
 	return nil
 }
 
-func (v *controllerView) isPrimary(i *informer.Informer) bool {
-	return i.Resource() == v.Resource && i.Cluster() == v.cluster()
+func (t *addedTarget) isPrimary(i *informer.Informer) bool {
+	return i.Resource() == t.Resource && i.Cluster() == t.cluster()
 }
 
 // primaryInformers returns the informers that cache the controller's primary objects, one for each
 // watched namespace.
-func (v *controllerView) primaryInformers() (primary []*informer.Informer) {
+func (t *addedTarget) primaryInformers() (primary []*informer.Informer) {
 	watched := sets.New[string]()
-	for _, i := range v.Informers {
-		if v.isPrimary(i) && !watched.HasAny(metav1.NamespaceAll, i.Namespace()) {
+	for _, i := range t.Informers {
+		if t.isPrimary(i) && !watched.HasAny(metav1.NamespaceAll, i.Namespace()) {
 			watched.Insert(i.Namespace())
 			primary = append(primary, i)
 		}
@@ -176,8 +176,8 @@ func (v *controllerView) primaryInformers() (primary []*informer.Informer) {
 
 // objects returns all of the controller's primary objects from the cache. An object that cannot be
 // decoded is represented by an *informer.UndecodableError.
-func (v *controllerView) objects() (all []informer.Object) {
-	for _, i := range v.primaryInformers() {
+func (t *addedTarget) objects() (all []informer.Object) {
+	for _, i := range t.primaryInformers() {
 		all = append(all, i.Items()...)
 	}
 	return all
@@ -185,8 +185,8 @@ func (v *controllerView) objects() (all []informer.Object) {
 
 // object returns the cached primary object with the given key, or nil if it is not cached. An
 // object that cannot be decoded is represented by an *informer.UndecodableError.
-func (v *controllerView) object(key cache.ObjectName) metav1.Object {
-	i := v.primaryInformer(key.Namespace)
+func (t *addedTarget) object(key cache.ObjectName) metav1.Object {
+	i := t.primaryInformer(key.Namespace)
 	if i == nil {
 		return nil
 	}

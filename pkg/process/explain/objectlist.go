@@ -11,9 +11,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 )
 
-// survey holds the state of one controller and the diagnoses of all its objects, at one point in
-// time. It is safe for concurrent use, so that all open web pages can share it.
-type survey struct {
+// objectList holds the state of one controller and the diagnoses of all its objects, at one point
+// in time. It is safe for concurrent use, so that all open web pages can share it.
+type objectList struct {
 	overview
 	diagnoses []diagnosis // the most severe first
 	keys      int         // the number of objects, or of keys in the queue if that is higher
@@ -23,12 +23,12 @@ type survey struct {
 	lastSearch atomic.Pointer[search]
 }
 
-// overview is the part of a survey that no filter affects.
+// overview is the part of an objectList that no filter affects.
 type overview struct {
 	Kind, Name string    // the resource, and the name of the controller
-	Now        time.Time // when the survey began
+	Now        time.Time // when the list was made
 	Standby    diagnosis
-	Unlisted   diagnosis // why objects can be missing from the survey, or the zero value
+	Unlisted   diagnosis // why objects can be missing from the list, or the zero value
 	Watches    []watchStatus
 	Others     []watchStatus
 	Queue      queueSummary
@@ -36,30 +36,30 @@ type overview struct {
 	Verdicts   map[verdict]int // the number of objects with each verdict
 }
 
-// survey diagnoses every cached object. It sends no request to the API server.
-func (v *controllerView) survey() *survey {
+// diagnoseAll diagnoses every cached object. It sends no request to the API server.
+func (t *addedTarget) diagnoseAll() *objectList {
 	now := time.Now()
-	s := v.snapshot()
-	recent := v.Queue.Recent()
-	objects := v.objects()
+	s := t.snapshot()
+	recent := t.Queue.Recent()
+	objects := t.objects()
 	verdicts := map[verdict]int{}
 	diagnoses := make([]diagnosis, len(objects))
 	for n, o := range objects {
 		key := cache.MetaObjectToName(o)
-		diagnoses[n] = s.diagnose(key, o, v.rememberedLive(key, o))
+		diagnoses[n] = s.diagnose(key, o, t.rememberedLive(key, o))
 		verdicts[diagnoses[n].Verdict]++
 	}
 	diagnoses = mostSevere(diagnoses, len(diagnoses))
-	return &survey{
+	return &objectList{
 		overview: overview{
-			Kind:     v.name(),
-			Name:     v.Queue.Name(),
+			Kind:     t.name(),
+			Name:     t.Queue.Name(),
 			Now:      now,
 			Standby:  s.standby,
 			Unlisted: s.diagnoseList().sanitized(),
 			Watches:  s.watches,
 			Others:   s.otherWatches,
-			Queue:    controllerViews{v}.summarizeQueues("")[0],
+			Queue:    addedTargets{t}.summarizeQueues("")[0],
 			Recent:   recent[max(0, len(recent)-maxListedOutcomes):],
 			Verdicts: verdicts,
 		},
@@ -77,7 +77,7 @@ func (v *controllerView) survey() *survey {
 
 // diagnoseList reports a problem if a cache of the primary objects is stale or has no CRD, because
 // objects can then be missing. Otherwise, and on a standby, it returns the zero diagnosis.
-func (s *snapshot) diagnoseList() diagnosis {
+func (s *controllerState) diagnoseList() diagnosis {
 	for _, w := range s.watches {
 		switch {
 		case s.standby.Verdict == unknown, !s.isOfPrimaryResource(w), w.Syncing:
@@ -91,24 +91,24 @@ func (s *snapshot) diagnoseList() diagnosis {
 	return diagnosis{}
 }
 
-// A survey is reused for surveyReuse times as long as it took, so surveys take about 1 % of one
-// core for any number of objects and of open pages. In a process that waits for the CPU, a survey
+// A list is reused for listReuse times as long as it took, so lists take about 1 % of one
+// core for any number of objects and of open pages. In a process that waits for the CPU, a list
 // takes far longer than it computes. maxReusePerKey keeps the page of such a process current too:
 // it allows 6 seconds for 10,000 keys.
 const (
-	surveyReuse    = 100
+	listReuse      = 100
 	maxReusePerKey = 600 * time.Microsecond
 )
 
-// sharedSurvey holds the latest survey of one controller. It is safe for concurrent use.
-type sharedSurvey struct {
+// sharedObjectList holds the latest list of one controller. It is safe for concurrent use.
+type sharedObjectList struct {
 	mu      sync.Mutex
-	latest  *survey
+	latest  *objectList
 	expires time.Time
 }
 
-// get returns the latest survey. If that has expired, get first replaces it by calling take.
-func (s *sharedSurvey) get(take func() *survey) *survey {
+// get returns the latest list. If that has expired, get first replaces it by calling take.
+func (s *sharedObjectList) get(take func() *objectList) *objectList {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	start := time.Now()
@@ -116,6 +116,6 @@ func (s *sharedSurvey) get(take func() *survey) *survey {
 		return s.latest
 	}
 	s.latest = take()
-	s.expires = start.Add(min(surveyReuse*time.Since(start), maxReusePerKey*time.Duration(s.latest.keys)))
+	s.expires = start.Add(min(listReuse*time.Since(start), maxReusePerKey*time.Duration(s.latest.keys)))
 	return s.latest
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/process/internal/stall"
 )
 
-// snapshot is a copy of the state of a controller's leader election, informers and work queue at
-// one point in time. It does not contain the cached objects.
-type snapshot struct {
+// controllerState is a copy of the state of a controller's leader election, informers and work
+// queue at one point in time. It does not contain the cached objects.
+type controllerState struct {
 	resource string
 	cluster  string
 	// external is true if the queue's keys refer to something outside Kubernetes. Such a controller
@@ -87,9 +87,9 @@ func (w watchStatus) location(namespace string) string {
 }
 
 // snapshot returns a snapshot with which every object can be diagnosed.
-func (v *controllerView) snapshot() *snapshot {
-	s := v.newSnapshot(func(i *informer.Informer) (informer.Status, bool) { return i.Status(), true })
-	entries := v.Queue.Entries()
+func (t *addedTarget) snapshot() *controllerState {
+	s := t.newSnapshot(func(i *informer.Informer) (informer.Status, bool) { return i.Status(), true })
+	entries := t.Queue.Entries()
 	s.entries = make(map[cache.ObjectName]controller.Entry, len(entries))
 	for _, e := range entries {
 		s.entries[e.Key] = e
@@ -99,14 +99,14 @@ func (v *controllerView) snapshot() *snapshot {
 
 // snapshotFor returns a snapshot with which only the object with the given key can be diagnosed.
 // Its cost does not depend on the number of other objects.
-func (v *controllerView) snapshotFor(key cache.ObjectName) *snapshot {
-	s := v.newSnapshot(func(i *informer.Informer) (informer.Status, bool) {
+func (t *addedTarget) snapshotFor(key cache.ObjectName) *controllerState {
+	s := t.newSnapshot(func(i *informer.Informer) (informer.Status, bool) {
 		if !i.IsNeededFor(key.Namespace) {
 			return informer.Status{}, false
 		}
 		return i.StatusFor(key), true
 	})
-	entry, position := v.Queue.Lookup(key)
+	entry, position := t.Queue.Lookup(key)
 	s.entries = map[cache.ObjectName]controller.Entry{key: entry}
 	s.position = position
 	return s
@@ -114,22 +114,22 @@ func (v *controllerView) snapshotFor(key cache.ObjectName) *snapshot {
 
 // newSnapshot returns a snapshot without entries. It includes the informers for which statusOf
 // returns true.
-func (v *controllerView) newSnapshot(statusOf func(*informer.Informer) (informer.Status, bool)) *snapshot {
-	s := &snapshot{
-		resource:       v.name(),
-		cluster:        v.cluster(),
-		external:       v.Resource.Empty(),
-		pausable:       v.Pausable,
-		needsReconcile: v.NeedsReconcile,
-		standby:        diagnoseStandby(v.process.leader),
+func (t *addedTarget) newSnapshot(statusOf func(*informer.Informer) (informer.Status, bool)) *controllerState {
+	s := &controllerState{
+		resource:       t.name(),
+		cluster:        t.cluster(),
+		external:       t.Resource.Empty(),
+		pausable:       t.Pausable,
+		needsReconcile: t.NeedsReconcile,
+		standby:        diagnoseStandby(t.process.leader),
 	}
-	for _, i := range v.Informers {
+	for _, i := range t.Informers {
 		if status, isIncluded := statusOf(i); isIncluded {
 			s.watches = append(s.watches, newWatchStatus(i, status))
 		}
 	}
-	for _, i := range v.process.monitor.Informers() {
-		if v.required.Has(i) {
+	for _, i := range t.process.monitor.Informers() {
+		if t.required.Has(i) {
 			continue
 		}
 		if status, isIncluded := statusOf(i); isIncluded && (status.Err != nil || status.Cluster != "") {
@@ -140,22 +140,22 @@ func (v *controllerView) newSnapshot(statusOf func(*informer.Informer) (informer
 	if s.standby.Verdict == broken && slices.ContainsFunc(s.watches, func(w watchStatus) bool { return w.Syncing }) {
 		s.standby = diagnoseStart(atLeader)
 	}
-	activity := v.Queue.Activity()
-	s.options = v.Queue.Options()
+	activity := t.Queue.Activity()
+	s.options = t.Queue.Options()
 	s.running = activity.Running
 	s.runningIn = map[string][]controller.Entry{}
 	for _, e := range s.running {
 		s.runningIn[e.Key.Namespace] = append(s.runningIn[e.Key.Namespace], e)
 	}
-	s.queued = v.Queue.Len()
-	s.recent = v.Queue.RecentSeq()
+	s.queued = t.Queue.Len()
+	s.recent = t.Queue.RecentSeq()
 	s.meanReconcile = sync.OnceValues(func() (time.Duration, bool) { return meanDuration(s.recent, longWait) })
 	s.queue = stall.NewQueueState(time.Now(), s.options, activity, s.recent)
 	return s
 }
 
 // watchesFor returns the elements of s.watches that the objects in a namespace depend on.
-func (s *snapshot) watchesFor(namespace string) []watchStatus {
+func (s *controllerState) watchesFor(namespace string) []watchStatus {
 	needed, isCached := s.neededWatches[namespace]
 	if isCached {
 		return needed

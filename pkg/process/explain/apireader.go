@@ -24,11 +24,11 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/internal/wire"
 )
 
-// liveReader reads from the API server for one controller, during one request to the Handler. It
+// apiReader reads from the API server for one controller, during one request to the Handler. It
 // remembers what has timed out, so that a request about many objects waits for that only once. It
 // is safe for concurrent use.
-type liveReader struct {
-	*controllerView
+type apiReader struct {
+	*addedTarget
 	objectReads, podReads, leaseReads breaker
 	lateInformers                     sync.Map // the informers that did not catch up in time
 	holders                           sync.Map // for each shard, a function that returns its leader
@@ -80,7 +80,7 @@ func readPages(ctx context.Context, b *breaker, readPage func(ctx context.Contex
 }
 
 // readHolder returns the leader of a shard, or "" if there is none. It reads each Lease once.
-func (r *liveReader) readHolder(ctx context.Context, shard string) (string, error) {
+func (r *apiReader) readHolder(ctx context.Context, shard string) (string, error) {
 	read, _ := r.holders.LoadOrStore(shard, sync.OnceValues(func() (string, error) {
 		return readInTime(ctx, &r.leaseReads, func(ctx context.Context) (string, error) {
 			return queryHolder(ctx, r.process.clients.kube, r.ShardLease(shard))
@@ -118,7 +118,7 @@ const (
 // readObjects returns those objects with the given keys that exist. They must be in one namespace.
 // For more than a few keys, it first lists up to maxListed objects of the namespace. It gets the
 // remaining objects one by one, so its cost does not depend on the size of the namespace.
-func (r *liveReader) readObjects(ctx context.Context, keys []cache.ObjectName, maxListed int) (map[cache.ObjectName]liveObject, error) {
+func (r *apiReader) readObjects(ctx context.Context, keys []cache.ObjectName, maxListed int) (map[cache.ObjectName]liveObject, error) {
 	clients, err := r.objectClients()
 	if err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func (r *liveReader) readObjects(ctx context.Context, keys []cache.ObjectName, m
 // listObjects looks for keys among the first maxListed objects of their namespace, rounded up to a
 // whole page. It also reports whether it has seen the whole namespace. It decodes one object at a
 // time, because the dynamic client would hold a whole page in memory.
-func (r *liveReader) listObjects(ctx context.Context, client rest.Interface, keys []cache.ObjectName,
+func (r *apiReader) listObjects(ctx context.Context, client rest.Interface, keys []cache.ObjectName,
 	maxListed int) (map[cache.ObjectName]liveObject, bool, error) {
 	prefix := path.Join("/apis", r.Resource.Group, r.Resource.Version)
 	if r.Resource.Group == "" {

@@ -22,44 +22,44 @@ const (
 	parallelNamespaces = 4
 )
 
-// inquiry explains the objects of one request to the Handler.
-type inquiry struct {
-	controllers controllerViews
-	readers     map[*controllerView]*liveReader
+// explainRequest holds what the explanations in one request to the Handler share.
+type explainRequest struct {
+	controllers addedTargets
+	readers     map[*addedTarget]*apiReader
 }
 
-func newInquiry(controllers controllerViews) inquiry {
-	q := inquiry{controllers: controllers, readers: map[*controllerView]*liveReader{}}
-	for _, v := range controllers {
-		q.readers[v] = &liveReader{controllerView: v}
+func newExplainRequest(controllers addedTargets) explainRequest {
+	q := explainRequest{controllers: controllers, readers: map[*addedTarget]*apiReader{}}
+	for _, t := range controllers {
+		q.readers[t] = &apiReader{addedTarget: t}
 	}
 	return q
 }
 
 // explain calls emit with the diagnosis of each subject, in order. They must be in one namespace.
 // If several controllers reconcile an object, it emits the most severe of their diagnoses.
-func (q inquiry) explain(ctx context.Context, subjects []subject, emit func(diagnosis)) {
-	responsible := make([]controllerViews, len(subjects))
-	subjectsOf := map[*controllerView][]subject{}
+func (q explainRequest) explain(ctx context.Context, subjects []subject, emit func(diagnosis)) {
+	responsible := make([]addedTargets, len(subjects))
+	subjectsOf := map[*addedTarget][]subject{}
 	for n, s := range subjects {
 		responsible[n] = q.controllers.responsibleFor(s.ObjectName)
-		for _, v := range responsible[n] {
-			subjectsOf[v] = append(subjectsOf[v], s)
+		for _, t := range responsible[n] {
+			subjectsOf[t] = append(subjectsOf[t], s)
 		}
 	}
-	live := map[*controllerView]map[cache.ObjectName]liveResult{}
-	for v, own := range subjectsOf {
-		live[v] = q.readers[v].queryLive(ctx, own)
+	live := map[*addedTarget]map[cache.ObjectName]liveResult{}
+	for t, own := range subjectsOf {
+		live[t] = q.readers[t].queryLive(ctx, own)
 	}
 	for n, s := range subjects {
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return
 		}
 		var diagnoses []diagnosis
-		for _, v := range responsible[n] {
-			d := v.explain(s.ObjectName, live[v][s.ObjectName])
+		for _, t := range responsible[n] {
+			d := t.explain(s.ObjectName, live[t][s.ObjectName])
 			if count := len(responsible[n]); count > 1 {
-				which := step{markPassed, "controller", fmt.Sprintf("%s (one of %d for this object)", v.Queue.Name(), count)}
+				which := step{markPassed, "controller", fmt.Sprintf("%s (one of %d for this object)", t.Queue.Name(), count)}
 				d.Steps = slices.Insert(d.Steps, 0, which)
 			}
 			diagnoses = append(diagnoses, d)
@@ -70,7 +70,7 @@ func (q inquiry) explain(ctx context.Context, subjects []subject, emit func(diag
 
 // start begins to explain objects of one namespace. It closes the channel after the last
 // diagnosis, or earlier if ctx is canceled or a function of a Target panics.
-func (q inquiry) start(ctx context.Context, subjects []subject) <-chan diagnosis {
+func (q explainRequest) start(ctx context.Context, subjects []subject) <-chan diagnosis {
 	diagnoses := make(chan diagnosis, len(subjects))
 	go func() {
 		defer close(diagnoses)
@@ -101,7 +101,7 @@ func (h *Handler) serveExplainMany(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/jsonl")
-	q, encoder := newInquiry(controllers), json.NewEncoder(w)
+	q, encoder := newExplainRequest(controllers), json.NewEncoder(w)
 	var started []<-chan diagnosis
 	for n := range groups {
 		for len(started) < min(n+parallelNamespaces, len(groups)) {

@@ -55,7 +55,7 @@ func (s subject) isCachedAs(o metav1.Object) bool {
 // queryLive asks the API server about objects of one namespace, to find problems that the cache
 // cannot show. It checks whether the informer's selectors exclude an object, whether the cache
 // missed a change, and whether an object's pods have problems. subjects must not be empty.
-func (r *liveReader) queryLive(ctx context.Context, subjects []subject) map[cache.ObjectName]liveResult {
+func (r *apiReader) queryLive(ctx context.Context, subjects []subject) map[cache.ObjectName]liveResult {
 	namespace := subjects[0].Namespace
 	results := map[cache.ObjectName]liveResult{}
 	if r.primaryInformer(namespace) == nil {
@@ -84,7 +84,7 @@ func (r *liveReader) queryLive(ctx context.Context, subjects []subject) map[cach
 
 // checkCache reads objects of one namespace, and compares them with the cache. It returns the
 // objects that exist, and the findings. maxListed is passed to readObjects.
-func (r *liveReader) checkCache(ctx context.Context, keys []cache.ObjectName,
+func (r *apiReader) checkCache(ctx context.Context, keys []cache.ObjectName,
 	maxListed int) (map[cache.ObjectName]liveObject, map[cache.ObjectName]liveResult) {
 	results := map[cache.ObjectName]liveResult{}
 	primary := r.primaryInformer(keys[0].Namespace)
@@ -123,7 +123,7 @@ func (r *liveReader) checkCache(ctx context.Context, keys []cache.ObjectName,
 
 // compare reports an object that the informer's selectors exclude, or whose cached version was
 // ahead of the API server. Otherwise, it returns the zero value.
-func (r *liveReader) compare(ctx context.Context, key cache.ObjectName, live liveObject, cachedBefore string) liveResult {
+func (r *apiReader) compare(ctx context.Context, key cache.ObjectName, live liveObject, cachedBefore string) liveResult {
 	primary := r.primaryInformer(key.Namespace)
 	options := primary.ListOptions()
 	unmatched := unmatchedLabels(options.LabelSelector, live.labels)
@@ -153,12 +153,12 @@ func (r *liveReader) compare(ctx context.Context, key cache.ObjectName, live liv
 // describeGetError makes the error of a GET request for an object easier to understand. It replaces
 // a timeout with a warning that the explanation might be out of date. If the object is in another
 // cluster, it adds the name of that cluster.
-func (v *controllerView) describeGetError(err error) error {
+func (t *addedTarget) describeGetError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no response within %s, so this explanation may be out of date", liveTimeout)
 	}
-	if v.cluster() != "" {
-		return fmt.Errorf("cluster %s: %w", v.cluster(), err)
+	if t.cluster() != "" {
+		return fmt.Errorf("cluster %s: %w", t.cluster(), err)
 	}
 	return err
 }
@@ -178,7 +178,7 @@ func unmatchedLabels(selector string, set labels.Set) (keys []string) {
 // queryShard diagnoses an object that belongs to a different shard than this process. If possible,
 // it reads that shard's leader election Lease to find out whether the shard is running. If reading
 // the Lease fails, queryShard returns a less specific diagnosis together with the error.
-func (r *liveReader) queryShard(ctx context.Context, objectLabels labels.Set) (diagnosis, error) {
+func (r *apiReader) queryShard(ctx context.Context, objectLabels labels.Set) (diagnosis, error) {
 	shard, isLabeled := objectLabels[apis.ShardLabel]
 	if isLabeled && shard == "" {
 		return diagnosis{Verdict: blocked, Stage: atCache,
@@ -236,7 +236,7 @@ func isCurrent(cachedBefore, cached, live string) bool {
 
 // awaitCache waits until hasCaughtUp was true for each key, and returns the keys for which it was
 // not. It waits for catchUpTimeout, but only briefly if primary has already used up that time.
-func (r *liveReader) awaitCache(ctx context.Context, primary *informer.Informer, keys []cache.ObjectName,
+func (r *apiReader) awaitCache(ctx context.Context, primary *informer.Informer, keys []cache.ObjectName,
 	hasCaughtUp func(cache.ObjectName) bool) []cache.ObjectName {
 	timeout := catchUpTimeout
 	if _, isLate := r.lateInformers.Load(primary); isLate {

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-func TestSurveyIsReusedInProportionToItsCost(t *testing.T) {
+func TestObjectListIsReusedInProportionToItsCost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var shared sharedSurvey
-		get := func(cost time.Duration) *survey {
-			return shared.get(func() *survey {
-				s := &survey{overview: overview{Now: time.Now()}, keys: 10_000}
+		var shared sharedObjectList
+		get := func(cost time.Duration) *objectList {
+			return shared.get(func() *objectList {
+				s := &objectList{overview: overview{Now: time.Now()}, keys: 10_000}
 				time.Sleep(cost)
 				return s
 			})
@@ -22,22 +22,22 @@ func TestSurveyIsReusedInProportionToItsCost(t *testing.T) {
 
 		time.Sleep(2 * time.Second)
 		if got, want := get(cost).pipeline(filter{}).Age, 2*time.Second+cost; got != want {
-			t.Errorf("got the age %v, want the same survey with the age %v", got, want)
+			t.Errorf("got the age %v, want the same list with the age %v", got, want)
 		}
 		time.Sleep(time.Second)
 		slow := get(time.Second)
 		if slow == first {
-			t.Error("got the same survey after 100 times its cost, want a new one")
+			t.Error("got the same list after 100 times its cost, want a new one")
 		}
 		time.Sleep(5 * time.Second)
 		if get(cost) == slow {
-			t.Error("got the survey of a busy process again after 6s, want a new one")
+			t.Error("got the list of a busy process again after 6s, want a new one")
 		}
 	})
 }
 
 func TestOffsetSelectsAPage(t *testing.T) {
-	s := &survey{}
+	s := &objectList{}
 	for n := range 250 {
 		s.diagnoses = append(s.diagnoses, diagnosis{Key: fmt.Sprint(n)})
 	}
