@@ -16,6 +16,19 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 )
 
+// jobOfFormerRecipe returns the Job that the example created before it used package job.
+func jobOfFormerRecipe(backup *api.Backup) *batchv1.Job {
+	job := backup.Job()
+	job.ObjectMeta = metav1.ObjectMeta{
+		Namespace:       backup.Namespace,
+		Name:            "backup-" + string(backup.UID),
+		Labels:          map[string]string{"example.com/backup": backup.Name},
+		Finalizers:      []string{"example.com/result"},
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(backup, api.SchemeGroupVersion.WithKind("Backup"))},
+	}
+	return job
+}
+
 func TestBackupHoldsItsJobUntilTheResultIsStored(t *testing.T) {
 	ends := func(how batchv1.JobConditionType) func(*api.Backup, *batchv1.Job) {
 		return func(_ *api.Backup, job *batchv1.Job) {
@@ -35,11 +48,14 @@ func TestBackupHoldsItsJobUntilTheResultIsStored(t *testing.T) {
 		"result not stored": {change: ends(batchv1.JobComplete), refusesStatus: true, wantHeld: true},
 		"Job deleted":       {change: ends(batchv1.JobSuspended), wantReason: "JobDeleted"},
 		"Backup deleted":    {change: func(b *api.Backup, _ *batchv1.Job) { b.DeletionTimestamp = new(metav1.Now()) }},
-		"Backup replaced":   {change: func(b *api.Backup, _ *batchv1.Job) { b.UID = "later" }, wantReason: "Running"},
+		"Backup replaced":   {change: func(b *api.Backup, _ *batchv1.Job) { b.UID = "later" }, wantReason: "EarlierJobRunning"},
+		"Backup replaced after the end": {wantReason: "Running", change: func(b *api.Backup, job *batchv1.Job) {
+			b.UID = "later"
+			ends(batchv1.JobComplete)(b, job)
+		}},
 	} {
 		backup := &api.Backup{ObjectMeta: objectMeta("a")}
-		job := backup.Job()
-		job.Namespace = "a"
+		job := jobOfFormerRecipe(backup)
 		test.change(backup, job)
 		f := newFixture(t, clients.setUpBackup, backupResource, backup)
 		must(t, f.kube.Tracker().Add(job))

@@ -79,21 +79,26 @@ func TestSweepBackup(t *testing.T) {
 	t.Parallel()
 	const job = "{apiVersion: batch/v1, kind: Job}"
 	running := object("Backup", `status: {conditions: [{type: Finished, status: "False"}]}`)
-	succeeded := object("Backup", `status: {conditions: [{type: Finished, status: "True"}, {type: Ready, status: "True"}]}`)
-	scenario := newScenario()
-	scenario.Actor = finishPodsOnRequest
-	scenario.Steps = []sweep.Step{
-		{Apply: object("Backup", "spec: {deadlineSeconds: 600}"), Want: running},
-		{Apply: "{apiVersion: v1, kind: ConfigMap, metadata: {name: finish}}", Want: succeeded},
-		{Delete: job, Want: succeeded, Gone: job},
-		{Delete: object("Backup", ""), Gone: object("Backup", "")},
+	for phase, ready := range map[corev1.PodPhase]string{corev1.PodSucceeded: "True", corev1.PodFailed: "False"} {
+		t.Run(string(phase), func(t *testing.T) {
+			t.Parallel()
+			finished := object("Backup", `status: {conditions: [{type: Finished, status: "True"}, {type: Ready, status: "`+ready+`"}]}`)
+			scenario := newScenario()
+			scenario.Actor = func(ctx context.Context, config *rest.Config) error { return finishPodsOnRequest(ctx, config, phase) }
+			scenario.Steps = []sweep.Step{
+				{Apply: object("Backup", "spec: {deadlineSeconds: 600}"), Want: running},
+				{Apply: "{apiVersion: v1, kind: ConfigMap, metadata: {name: finish}}", Want: finished},
+				{Delete: job, Want: finished, Gone: job},
+				{Delete: object("Backup", ""), Gone: object("Backup", "")},
+			}
+			sweep.Test(t, scenario)
+		})
 	}
-	sweep.Test(t, scenario)
 }
 
-// finishPodsOnRequest lets the simulated pods succeed once the ConfigMap "finish" exists. A step
-// cannot patch a pod whose name is generated.
-func finishPodsOnRequest(ctx context.Context, config *rest.Config) error {
+// finishPodsOnRequest ends the simulated pods in the given phase once the ConfigMap "finish" exists.
+// A step cannot patch a pod whose name is generated.
+func finishPodsOnRequest(ctx context.Context, config *rest.Config, phase corev1.PodPhase) error {
 	core := kubernetes.NewForConfigOrDie(config).CoreV1()
 	pods := core.Pods(sweep.Namespace(ctx))
 	wait.UntilWithContext(ctx, func(ctx context.Context) { // the next poll retries after an error
@@ -102,7 +107,7 @@ func finishPodsOnRequest(ctx context.Context, config *rest.Config) error {
 		}
 		list, _ := pods.List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Running"})
 		for _, pod := range list.Items {
-			pod.Status.Phase = corev1.PodSucceeded
+			pod.Status.Phase = phase
 			_, _ = pods.UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
 		}
 	}, 250*time.Millisecond)

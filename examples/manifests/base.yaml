@@ -23,6 +23,10 @@ rules:
 - apiGroups: [example.com]
   resources: [tenants, tenants/status]
   verbs: [patch]
+# job.Once records that a Job has started.
+- apiGroups: [example.com]
+  resources: [backups]
+  verbs: [patch]
 # Owner references, where the admission plugin OwnerReferencesPermissionEnforcement is on, as on OpenShift.
 - apiGroups: [example.com]
   resources: [foos/finalizers, cronjobs/finalizers, backups/finalizers, tenants/finalizers]
@@ -31,7 +35,7 @@ rules:
 - apiGroups: [apps, ""]
   resources: [deployments, resourcequotas]
   verbs: [get, list, watch, create, patch, delete]
-# child.Set's Create and Delete, and finalizer.Remove
+# child.Set's Create and Delete, and job.Once
 - apiGroups: [batch]
   resources: [jobs]
   verbs: [get, list, watch, create, patch, delete]

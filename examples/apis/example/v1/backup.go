@@ -7,6 +7,8 @@ import (
 )
 
 const (
+	// BackupJobPrefix precedes the UID of a Backup in the name of its Job.
+	BackupJobPrefix = "backup-"
 	// BackupLabel is set on the Job of a Backup. Its value is the Backup's name.
 	BackupLabel = "example.com/backup"
 	// ResultFinalizer delays the deletion of a Job until its Backup has stored the result.
@@ -59,18 +61,13 @@ type BackupStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 
-// JobName returns the name of the Backup's Job. The API server rejects a second Job with that name,
-// and a later Backup with the same name gets a Job of its own.
-func (b *Backup) JobName() string { return "backup-" + string(b.UID) }
+// JobName returns the name that package job gives the Backup's Job.
+func (b *Backup) JobName() string { return BackupJobPrefix + string(b.UID) }
 
-// Job returns the Backup's Job. Its command stands in for a backup tool.
+// Job returns the Backup's Job, without the metadata that package job adds. Its command stands in
+// for a backup tool.
 func (b *Backup) Job() *batchv1.Job {
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:       b.JobName(),
-			Labels:     map[string]string{BackupLabel: b.Name},
-			Finalizers: []string{ResultFinalizer},
-		},
 		Spec: batchv1.JobSpec{
 			ActiveDeadlineSeconds: new(b.Spec.DeadlineSeconds),
 			BackoffLimit:          new(int32(0)),
