@@ -7,14 +7,13 @@ import (
 	"os"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 
 	"github.com/steadwatch/steadwatch/pkg/manager"
 )
 
-// This example adds a custom metric, a readiness check and a background task to a manager.
+// This example adds a readiness check and a background task to a manager.
 func Example_extend() {
 	// The config is empty, because this example sends no requests.
 	m, err := manager.New(&manager.Options{
@@ -32,8 +31,6 @@ func Example_extend() {
 		stop()
 	}
 
-	audits := prometheus.NewCounter(prometheus.CounterOpts{Name: "platform_audits_total", Help: "Finished audits."})
-	m.Metrics.MustRegister(audits)
 	m.AddReadyzCheck("credentials", func() error {
 		if os.Getenv("BILLING_TOKEN") == "" {
 			return errors.New("BILLING_TOKEN is not set")
@@ -42,10 +39,7 @@ func Example_extend() {
 	})
 	// A task runs only on the leader. The manager waits for it during shutdown.
 	m.AddTask(func(ctx context.Context) error {
-		wait.UntilWithContext(ctx, func(ctx context.Context) {
-			audit(ctx)
-			audits.Inc()
-		}, time.Hour)
+		wait.UntilWithContext(ctx, audit, time.Hour)
 		return nil
 	})
 
