@@ -19,7 +19,7 @@ func TestExcerptsMatchTheExamples(t *testing.T) {
 	for _, page := range []string{
 		"../README.md", "tutorials/pipeline.md", "tutorials/first-sweep.md",
 		"guides/by-hand.md", "guides/caches.md", "guides/children.md", "guides/deploy-an-operator.md",
-		"guides/embed.md", "guides/external-system.md", "guides/platforms.md", "guides/sweep.md",
+		"guides/embed.md", "guides/external-system.md", "guides/jobs.md", "guides/platforms.md", "guides/sweep.md",
 	} {
 		blocks := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read(t, page), -1)
 		if len(blocks) == 0 {

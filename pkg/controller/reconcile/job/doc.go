@@ -30,6 +30,9 @@
 // A Job that loses its label gets it back only while its owner waits for the result. Otherwise the
 // Job is out of sight, and keeps its finalizer.
 //
+// The status cannot show a missing permission to list or watch, because no reconcile runs then.
+// It cannot show an error of a finished owner either. Such an error only fails the reconcile.
+//
 // The name of an owner must fit into a label, which holds 63 characters. The owners' informer must
 // keep their annotations and their status.
 package job
