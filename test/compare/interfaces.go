@@ -36,6 +36,7 @@ var interfaceGroups = []interfaceGroup{
 	{"crd", "schema objects", 20, callLibrary("crd")},
 	{"adapter", "ConfigMaps", 500, callLibrary("adapter")},
 	{"polls", "polled objects", 1000, (*operator).measurePolls},
+	{"jobs", "owners of a Job", 50, (*operator).measureJobs},
 }
 
 // compareInterfaces measures each interface that users call at its usual size and at ten times
