@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/job"
 	"github.com/steadwatch/steadwatch/pkg/testing/sweep"
 )
 
@@ -77,7 +78,7 @@ func TestSweepCronJob(t *testing.T) {
 
 func TestSweepBackup(t *testing.T) {
 	t.Parallel()
-	const job = "{apiVersion: batch/v1, kind: Job}"
+	const anyJob = "{apiVersion: batch/v1, kind: Job}"
 	running := object("Backup", `status: {conditions: [{type: Finished, status: "False"}]}`)
 	for phase, ready := range map[corev1.PodPhase]string{corev1.PodSucceeded: "True", corev1.PodFailed: "False"} {
 		t.Run(string(phase), func(t *testing.T) {
@@ -88,7 +89,8 @@ func TestSweepBackup(t *testing.T) {
 			scenario.Steps = []sweep.Step{
 				{Apply: object("Backup", "spec: {deadlineSeconds: 600}"), Want: running},
 				{Apply: "{apiVersion: v1, kind: ConfigMap, metadata: {name: finish}}", Want: finished},
-				{Delete: job, Want: finished, Gone: job},
+				// Under a fault, this step can begin before the Job has ended. A deletion would then stop the work.
+				{Patch: "{apiVersion: v1, kind: ConfigMap, metadata: {name: finish}, data: {expire: now}}", Want: finished, Gone: anyJob},
 				{Delete: object("Backup", ""), Gone: object("Backup", "")},
 			}
 			sweep.Test(t, scenario)
@@ -97,18 +99,28 @@ func TestSweepBackup(t *testing.T) {
 }
 
 // finishPodsOnRequest ends the simulated pods in the given phase once the ConfigMap "finish" exists.
-// A step cannot patch a pod whose name is generated.
+// If the ConfigMap has data, it also deletes the Jobs that have ended, as a time to live does.
 func finishPodsOnRequest(ctx context.Context, config *rest.Config, phase corev1.PodPhase) error {
-	core := kubernetes.NewForConfigOrDie(config).CoreV1()
-	pods := core.Pods(sweep.Namespace(ctx))
+	kube, namespace := kubernetes.NewForConfigOrDie(config), sweep.Namespace(ctx)
+	pods, jobs := kube.CoreV1().Pods(namespace), kube.BatchV1().Jobs(namespace)
 	wait.UntilWithContext(ctx, func(ctx context.Context) { // the next poll retries after an error
-		if _, err := core.ConfigMaps(sweep.Namespace(ctx)).Get(ctx, "finish", metav1.GetOptions{}); err != nil {
+		request, err := kube.CoreV1().ConfigMaps(namespace).Get(ctx, "finish", metav1.GetOptions{})
+		if err != nil {
 			return
 		}
 		list, _ := pods.List(ctx, metav1.ListOptions{FieldSelector: "status.phase=Running"})
 		for _, pod := range list.Items {
 			pod.Status.Phase = phase
 			_, _ = pods.UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
+		}
+		if len(request.Data) == 0 {
+			return
+		}
+		all, _ := jobs.List(ctx, metav1.ListOptions{})
+		for _, found := range all.Items {
+			if job.HasEnded(&found) && found.DeletionTimestamp == nil {
+				_ = jobs.Delete(ctx, found.Name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+			}
 		}
 	}, 250*time.Millisecond)
 	return nil
