@@ -47,7 +47,8 @@ func callJobs(_ *rand.Rand, size, rounds int) {
 		config.Wrap(transport.Wrappers(controller.RecordWrites, countRequests))
 		uids := make([]types.UID, size)
 		workqueue.ParallelizeUntil(ctx, 8, size, func(n int) {
-			uids[n] = must(owners.Create(ctx, &Database{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("db-", n)}}, metav1.CreateOptions{})).UID
+			db := &Database{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("db-", n)}}
+			uids[n] = must(owners.Create(ctx, db, metav1.CreateOptions{})).UID
 		})
 		var d *dumper
 		measureStart := func(row, wantReason string, bound int64) {
@@ -58,7 +59,8 @@ func callJobs(_ *rand.Rand, size, rounds int) {
 		measureStart("start the Jobs", "Running", maxStartRequests)
 		d.stop()
 		workqueue.ParallelizeUntil(ctx, 8, size, func(n int) {
-			must(jobs.Patch(ctx, jobOptions.Prefix+string(uids[n]), types.MergePatchType, []byte(jobComplete), metav1.PatchOptions{}, "status"))
+			name := jobOptions.Prefix + string(uids[n])
+			must(jobs.Patch(ctx, name, types.MergePatchType, []byte(jobComplete), metav1.PatchOptions{}, "status"))
 		})
 		measureStart("store the results", "Completed", maxEndRequests)
 		d.reconcileAll()

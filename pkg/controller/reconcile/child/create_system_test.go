@@ -52,7 +52,8 @@ func TestCreateRestoresOnlyTheLabelsThatItsSelectorNeeds(t *testing.T) {
 		{`{"slot": "2", "team": "b"}`, map[string]string{"app": "shop", "slot": "2", "team": "b"}, false},
 		{`null`, map[string]string{"app": "shop", "slot": "1"}, true},
 	} {
-		_, err := f.other.Patch(t.Context(), "x", types.MergePatchType, []byte(`{"metadata": {"labels": `+test.edit+`}}`), metav1.PatchOptions{})
+		patch := []byte(`{"metadata": {"labels": ` + test.edit + `}}`)
+		_, err := f.other.Patch(t.Context(), "x", types.MergePatchType, patch, metav1.PatchOptions{})
 		mustSucceed(t, err)
 		f.requests = nil
 

@@ -61,7 +61,8 @@ func newFakeClientset(dumps ...*Dump) *fakeClientset {
 }
 
 func (c *fakeClientset) Dumps(namespace string) *gentype.FakeClient[*Dump] {
-	return gentype.NewFakeClient(&c.Fake, namespace, dumpResource, dumpResource.GroupVersion().WithKind("Dump"), func() *Dump { return &Dump{} })
+	kind := dumpResource.GroupVersion().WithKind("Dump")
+	return gentype.NewFakeClient(&c.Fake, namespace, dumpResource, kind, func() *Dump { return &Dump{} })
 }
 
 var options = job.Options{Prefix: "dump-", Label: "example.com/dump", Finalizer: "example.com/result"}

@@ -57,7 +57,8 @@ func TestWhenAJobStarts(t *testing.T) {
 		owner, state, err := f.run(test.owner, &batchv1.Job{})
 
 		if err != nil || !strings.HasPrefix(state.String(), test.want) || owner.Annotations[recordKey] != test.wantRecord {
-			t.Errorf("%s: got %v, %v and the error %v, want %s and the record %q", name, state, owner.Annotations, err, test.want, test.wantRecord)
+			t.Errorf("%s: got %v, %v and the error %v, want %s and the record %q",
+				name, state, owner.Annotations, err, test.want, test.wantRecord)
 		}
 		if !slices.Equal(f.requests(), test.wantRequests) {
 			t.Errorf("%s: got the requests %q, want %q", name, f.requests(), test.wantRequests)
@@ -93,7 +94,8 @@ func TestStatesOfAJob(t *testing.T) {
 
 		must(t, err)
 		state, hasEnded := job.StateOf(test.job), job.HasEnded(test.job)
-		if !strings.HasPrefix(once.String(), test.wantOnce) || !strings.HasPrefix(state.String(), test.wantStateOf) || hasEnded != test.wantEnded {
+		if !strings.HasPrefix(once.String(), test.wantOnce) || !strings.HasPrefix(state.String(), test.wantStateOf) ||
+			hasEnded != test.wantEnded {
 			t.Errorf("got %q, %q and %t, want %q, %q and %t", once, state, hasEnded, test.wantOnce, test.wantStateOf, test.wantEnded)
 		}
 	}

@@ -183,6 +183,6 @@ func (r *Once[O]) record(ctx context.Context, owner O) (O, error) {
 
 // mergePatch returns a patch that sets the fields of metadata that are not empty.
 func mergePatch(metadata metav1.ObjectMeta) []byte {
-	patch, _ := json.Marshal(metav1.PartialObjectMetadata{ObjectMeta: metadata}) // metadata can always be encoded
+	patch, _ := json.Marshal(metav1.PartialObjectMetadata{ObjectMeta: metadata}) // cannot fail
 	return patch
 }
