@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,22 +59,21 @@ func fromErrors(err error) State {
 	if len(parts) == 0 {
 		return fromSingleError(err)
 	}
-	var states []State
-	var texts, messages []string
-	for _, part := range parts {
-		states = append(states, fromErrors(part))
-		texts = append(texts, part.Error())
+	states := make([]State, len(parts))
+	for i, part := range parts {
+		states[i] = fromErrors(part)
 	}
 	slices.SortStableFunc(states, func(a, b State) int { return cmp.Compare(b.severity(), a.severity()) })
-	for _, state := range states {
-		messages = append(messages, state.message)
+	messages := make([]string, len(states))
+	for i, state := range states {
+		messages[i] = state.message
 	}
 
 	state := states[0]
 	if controller.IsTerminal(err) && state.condition != ConditionDegraded {
 		state = Degraded("TerminalError", "")
 	}
-	if prefix, isList := strings.CutSuffix(err.Error(), strings.Join(texts, "\n")); isList {
+	if prefix, isList := listPrefix(err, parts); isList {
 		state.message = oneLine(prefix) + strings.Join(messages, "; ")
 	} else { // err has its own format, for example from fmt.Errorf with several %w
 		state.message = messageOf(err)
@@ -81,20 +81,69 @@ func fromErrors(err error) State {
 	return state
 }
 
+// The text of the first type is a list of its errors, and the other types add nothing to a text.
+var (
+	joinType     = reflect.TypeOf(errors.Join(context.Canceled))
+	wrapperTypes = []reflect.Type{
+		reflect.TypeOf(controller.TerminalError(context.Canceled)),
+		reflect.TypeOf(controller.RetryAfter(context.Canceled, 0)),
+		reflect.TypeFor[checkError](),
+	}
+)
+
+// listPrefix reports whether the text of err ends with one line for each of its parts, and returns
+// the text before those lines. It does not ask errors.Join for its text, which takes quadratic time
+// if the errors were joined in a loop.
+func listPrefix(err error, parts []error) (prefix string, isList bool) {
+	for slices.Contains(wrapperTypes, reflect.TypeOf(err)) {
+		err = errors.Unwrap(err)
+	}
+	if reflect.TypeOf(err) == joinType {
+		return "", true
+	}
+	texts := make([]string, len(parts))
+	for i, part := range parts {
+		texts[i] = part.Error()
+	}
+	return strings.CutSuffix(err.Error(), strings.Join(texts, "\n"))
+}
+
 // joinedErrors returns the errors of the first joined error in the chain of err, or nil if there is
 // none. It does not look inside an error that determines its State itself.
 func joinedErrors(err error) []error {
 	for ; err != nil; err = errors.Unwrap(err) {
-		switch err := err.(type) { //nolint:errorlint // the loop unwraps
-		case stateError, apierrors.APIStatus:
-			return nil
-		case interface{ Unwrap() []error }:
-			return slices.DeleteFunc(slices.Clone(err.Unwrap()), func(part error) bool { return part == nil })
-		case utilerrors.Aggregate:
-			return err.Errors()
+		if parts, isLast := directParts(err); isLast {
+			return appendFlattened(nil, parts, reflect.TypeOf(err))
 		}
 	}
 	return nil
+}
+
+// directParts returns the errors that err itself joins. isLast reports whether the search for
+// joined errors ends at err.
+func directParts(err error) (parts []error, isLast bool) {
+	switch err := err.(type) { //nolint:errorlint // the callers unwrap
+	case stateError, apierrors.APIStatus:
+		return nil, true
+	case interface{ Unwrap() []error }:
+		return err.Unwrap(), true
+	case utilerrors.Aggregate:
+		return err.Errors(), true
+	}
+	return nil, false
+}
+
+// appendFlattened appends parts to flat, and replaces each part of the type nested with its own
+// parts. A loop such as err = errors.Join(err, next) nests its errors in this way.
+func appendFlattened(flat, parts []error, nested reflect.Type) []error {
+	for _, part := range parts {
+		if inner, _ := directParts(part); len(inner) > 0 && reflect.TypeOf(part) == nested {
+			flat = appendFlattened(flat, inner, nested)
+		} else if part != nil {
+			flat = append(flat, part)
+		}
+	}
+	return flat
 }
 
 // severity ranks the States of joined errors. The higher the result, the more a user has to do.

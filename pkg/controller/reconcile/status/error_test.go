@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
+	"strings"
 	"testing"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
@@ -59,6 +62,43 @@ func TestJoinedErrorsAreAllReportedWithTheMostSevereFirst(t *testing.T) {
 	} {
 		if got := status.FromError(test.err); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestErrorsThatAreJoinedInALoopCostLinearMemory(t *testing.T) {
+	join := func(all, next error) error { return errors.Join(all, next) }
+	same := func(err error) error { return err }
+	for name, test := range map[string]struct {
+		join func(all, next error) error
+		wrap func(error) error
+	}{
+		"appended":  {join, same},
+		"prepended": {func(all, next error) error { return errors.Join(next, all) }, same},
+		"formatted": {func(all, next error) error { return fmt.Errorf("%w, %w", all, next) }, same},
+		"checks":    {func(all, next error) error { return errors.Join(all, status.CheckFailed(next, time.Hour)) }, same},
+		"prefixed":  {join, func(err error) error { return fmt.Errorf("apply: %w", err) }},
+		"terminal":  {join, controller.TerminalError},
+		"one check": {join, func(err error) error { return status.CheckFailed(controller.RetryAfter(err, time.Second), time.Hour) }},
+	} {
+		allocated := func(children int) uint64 {
+			err := status.CheckFailed(errDown, time.Hour)
+			for n := range children {
+				err = test.join(err, fmt.Errorf("apply the child %04d: the connection was refused", n))
+			}
+			err = test.wrap(err)
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			state := status.FromError(err)
+			runtime.ReadMemStats(&after)
+			if got := strings.Count(state.String(), "refused"); got != children {
+				t.Errorf("%s: got %d errors in the message, want %d", name, got, children)
+			}
+			return after.TotalAlloc - before.TotalAlloc
+		}
+		// Quadratic growth would give a factor of 100. The margin covers the steps in which slices grow.
+		if few, many := allocated(50), allocated(500); many > 20*few {
+			t.Errorf("%s: got %d bytes for 50 errors and %d for 500, want about ten times as many", name, few, many)
 		}
 	}
 }
