@@ -34,7 +34,7 @@ func TestDiagnoseChecksWorkAndDeletions(t *testing.T) {
 		return controller.Entry{Last: controller.Outcome{Type: outcome, Reason: "503", ConsecutiveFailures: 1}}
 	}
 	check := func(limit time.Duration) status.State {
-		return status.FromError(status.CheckFailed(errors.New("503"), limit))
+		return status.Combine(status.Ready("Available", ""), status.CheckFailed(errors.New("503"), limit))
 	}
 	healthy, noSpace := status.Ready("Available", "it exists"), status.Failed("JobFailed", "no space")
 	var idle controller.Entry

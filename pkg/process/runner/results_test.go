@@ -90,7 +90,7 @@ func TestHealthyObjectsStayReadyUnderARateLimit(t *testing.T) {
 			app, state := apps[key.Name], healthy
 			if !system.Allow() {
 				err = status.CheckFailed(controller.RetryAfter(errors.New("429"), 2*time.Second), time.Minute)
-				state = status.FromError(err)
+				state = status.Combine(state, err)
 			}
 			before := fmt.Sprint(app.Status)
 			if status.Set(&app.Status.Conditions, 1, state); !isReady(app) {

@@ -182,10 +182,7 @@ var errUnavailable = errors.New("503 Service Unavailable")
 
 // report sets the status for the result of a check, and reports whether the Database is Ready.
 func (p *poller) report(ctx context.Context, db *Database, checkErr error) (isReady bool) {
-	state := status.Ready("Available", "")
-	if checkErr != nil {
-		state = status.FromError(checkErr)
-	}
+	state := status.Combine(status.Ready("Available", ""), checkErr)
 	err := status.Update(ctx, p.client(db.Namespace), &record.FakeRecorder{}, db, func(db *Database) {
 		status.Set(&db.Status.Conditions, db.Generation, state)
 		isReady = meta.IsStatusConditionTrue(db.Status.Conditions, status.ConditionReady)

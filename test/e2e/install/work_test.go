@@ -132,10 +132,10 @@ func TestDeploymentToolsUnderstandWorkAndFailedChecks(t *testing.T) {
 
 	d := newDump(f, "polled")
 	f.Must(d.report(status.Ready("Available", "it exists")))
-	f.Must(d.report(status.FromError(status.CheckFailed(errDown, time.Hour))))
+	f.Must(d.report(status.Combine(status.Ready("Available", ""), status.CheckFailed(errDown, time.Hour))))
 	d.expect("a check fails", "Current Healthy Ready")
 	stale := d.object
-	f.Must(d.report(status.FromError(status.CheckFailed(errDown, 0))))
+	f.Must(d.report(status.Combine(status.Ready("Available", ""), status.CheckFailed(errDown, 0))))
 	d.expect("the limit has passed", "InProgress Progressing")
 	d.object = stale
 	if err := d.report(status.Ready("Available", "it exists")); !apierrors.IsConflict(err) || e2e.ToJSON(d.object) != e2e.ToJSON(stale) {

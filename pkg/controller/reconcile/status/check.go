@@ -3,6 +3,7 @@ package status
 import (
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -13,26 +14,30 @@ import (
 )
 
 // CheckFailed wraps the error of a read from an external system, to say that the object might
-// still be healthy. Pass the result to [FromError], and return it from Reconcile. A Ready object
-// then stays Ready until its checks have failed for the given limit. Do not wrap the error of a
-// write. CheckFailed returns nil if err is nil.
+// still be healthy. Pass the result to [Combine], and return it from Reconcile. If everything else
+// is Ready, a Ready object then stays Ready until its checks have failed for the given limit. Do
+// not wrap the error of a write. CheckFailed returns nil if err is nil.
 //
-// The first row that fits decides what [Set] does:
+// [Set] reports a failed check in the condition CheckFailing, which any other State removes. The
+// first row that fits decides about Ready, so a failed check never makes an object Ready:
 //
-//	Ready is False, absent or of another generation,   the same as without CheckFailed
-//	the object is being deleted or lacks a dependency,
-//	or the error is terminal or joined with another
-//	error that is not a failed check
+//	the State that was passed to Combine is not Ready    that State, with the error added
 //
-//	the limit has passed, or the error's               Ready becomes Unknown, once
-//	controller.RetryAfter ends after the limit
+//	the object was not Ready when its checks began to    the same as without CheckFailed
+//	fail, or it has been edited since
 //
-//	CheckFailing is True                               nothing, even if the text differs
+//	Ready is True, Combine was passed a Ready State,     Ready stays True
+//	and neither the limit has passed, nor does the
+//	error's controller.RetryAfter end after it
 //
-//	Ready is True                                      CheckFailing becomes True
+//	otherwise                                            Ready is Unknown
 //
-// Any other State removes CheckFailing. An outage of any length therefore costs a Ready object at
-// most three status writes, including the recovery.
+// The wrapper has no effect if the object is being deleted or lacks a dependency, or if the error
+// is terminal or joined with another error that is not a failed check.
+//
+// A new error replaces the stored message once that message is a minute old, and the outage has
+// doubled in length since it was written. An outage of a day therefore costs at most 15 status
+// writes, including the recovery, and at most 3 if the text of the error never changes.
 //
 // The limit starts at the lastTransitionTime of CheckFailing, so it holds across restarts. Ready
 // changes in the first reconcile after the limit, which can be later by the queue's backoff. If
@@ -47,6 +52,31 @@ func CheckFailed(err error, limit time.Duration) error {
 	return checkError{err, limit}
 }
 
+// Combine returns the State for a whole reconcile. It takes the State of the children, such as a
+// Deployment, and the error of the reconcile. Only Combine lets a failed check keep an object
+// Ready. The result is:
+//
+//	err is nil                                   state
+//	err is a failed check, and state is Ready    a State that keeps Ready. See [CheckFailed].
+//	err is a failed check, and state is not      state, with the text of err added
+//	err is any other error, or state is zero     FromError(err)
+func Combine(state State, err error) State {
+	if err == nil {
+		return state
+	}
+	failure := FromError(err)
+	if !failure.check.hasFailed || state == (State{}) {
+		return failure
+	}
+	if state.IsReady() {
+		failure.check.isRestReady = true
+		return failure
+	}
+	state.message += "; " + statusfield.CheckFailedMessage + failure.message
+	state.check = failure.check
+	return state
+}
+
 type checkError struct {
 	error
 	limit time.Duration
@@ -58,15 +88,24 @@ func (e checkError) Unwrap() error { return e.error }
 // other error.
 type failedCheck struct {
 	hasFailed         bool
+	isRestReady       bool   // Combine was passed a Ready State
+	cause             string // the text of the error, with which the message of the State ends
 	limit, retryDelay time.Duration
 }
 
-func failedCheckOf(err error) failedCheck {
+func failedCheckOf(err error, cause string) failedCheck {
 	limit, isCheck := checkLimit(err)
 	if !isCheck || anyPart(err, controller.IsTerminal) {
 		return failedCheck{}
 	}
-	return failedCheck{hasFailed: true, limit: limit, retryDelay: controller.RetryDelay(err)}
+	return failedCheck{hasFailed: true, cause: cause, limit: limit, retryDelay: controller.RetryDelay(err)}
+}
+
+// keepsReady reports whether a Ready object stays Ready, if its checks have failed since start.
+func (c failedCheck) keepsReady(start time.Time) bool {
+	// Abs keeps a start time in the future, set by a wrong clock, from extending the limit.
+	remaining := c.limit - time.Since(start).Abs()
+	return c.isRestReady && remaining > 0 && c.retryDelay <= remaining
 }
 
 // checkLimit reports whether all parts of err are failed checks, and returns their shortest limit.
@@ -103,37 +142,83 @@ func anyPart(err error, matches func(error) bool) bool {
 	return matches(err) || slices.ContainsFunc(joinedErrors(err), func(part error) bool { return anyPart(part, matches) })
 }
 
-// toleratesFailedCheck reports whether the object is Ready in this generation, or was until its
-// checks failed. It returns false if the controller has its own CheckFailing condition, because the
-// start of the limit could not be stored.
-func toleratesFailedCheck(conditions []metav1.Condition, generation int64) bool {
-	ready := meta.FindStatusCondition(conditions, ConditionReady)
-	if ready == nil || ready.Status == metav1.ConditionFalse || ready.ObservedGeneration != generation {
-		return false
-	}
-	return statusfield.FailingCheck(conditions) != nil ||
-		ready.Status == metav1.ConditionTrue && meta.FindStatusCondition(conditions, ConditionCheckFailing) == nil
+// hasOwnCheckFailing reports whether the controller sets a CheckFailing condition of its own. The
+// start of the limit then cannot be stored.
+func hasOwnCheckFailing(conditions []metav1.Condition) bool {
+	return meta.FindStatusCondition(conditions, ConditionCheckFailing) != nil && statusfield.FailingCheck(conditions) == nil
 }
 
-// setFailedCheck applies the table of CheckFailed. It returns false, and changes nothing, if s must
-// be set like any other State.
-func setFailedCheck(conditions *[]metav1.Condition, generation int64, s State) bool {
-	if !toleratesFailedCheck(*conditions, generation) {
-		return false
+// setFailedCheck applies the table of CheckFailed.
+func setFailedCheck(conditions *[]metav1.Condition, generation int64, s State) {
+	var ready metav1.Condition // has no status if it describes another generation
+	if stored := meta.FindStatusCondition(*conditions, ConditionReady); stored != nil && stored.ObservedGeneration == generation {
+		ready = *stored
 	}
-	now := time.Now()
-	c := metav1.Condition{Type: ConditionCheckFailing, Status: metav1.ConditionTrue, ObservedGeneration: generation,
-		LastTransitionTime: metav1.NewTime(now),
-		Reason:             statusfield.CheckFailedReason, Message: Sanitize(statusfield.CheckFailedMessage + s.message)}
-	if statusfield.FailingCheck(*conditions) == nil {
-		meta.SetStatusCondition(conditions, c)
+	check := metav1.Condition{Type: ConditionCheckFailing, Status: metav1.ConditionTrue, LastTransitionTime: metav1.Now(),
+		Reason: statusfield.CheckFailedReason, Message: Sanitize(statusfield.CheckFailedMessage + s.check.cause)}
+	stored := statusfield.FailingCheck(*conditions)
+	wasFailing := stored != nil
+	if wasFailing {
+		check = *stored
 	}
-	// Abs keeps a start time in the future, set by a wrong clock, from extending the limit.
-	elapsed := now.Sub(statusfield.FailingCheck(*conditions).LastTransitionTime.Time).Abs()
-	hasExpired := elapsed >= s.check.limit || s.check.retryDelay > s.check.limit-elapsed
-	if hasExpired && meta.IsStatusConditionTrue(*conditions, ConditionReady) {
-		c.Type, c.Status = ConditionReady, metav1.ConditionUnknown
-		meta.SetStatusCondition(conditions, c)
+	wasReady := ready.Status == metav1.ConditionTrue
+	keepsReady := wasReady && s.check.keepsReady(check.LastTransitionTime.Time)
+	showedCause := ready.Message == causeOf(check)
+
+	// If the status is written anyway, the latest error costs nothing.
+	if ready.Status == "" || (wasReady && !keepsReady) || isMessageDue(check) {
+		check.Message = nextMessage(check, s.check.cause)
 	}
-	return true
+	check.ObservedGeneration = generation
+	meta.SetStatusCondition(conditions, check)
+
+	rest := strings.TrimSuffix(s.message, s.check.cause)
+	s.message = rest + causeOf(check)
+	switch {
+	case rest != "", ready.Status == "", !wasReady && !wasFailing:
+		setReadiness(conditions, generation, s, State{})
+	case showedCause && !wasReady:
+		// The reason changes only together with the message. Otherwise errors that alternate
+		// between two reasons would each cause a write.
+		if ready.Message != s.message {
+			setReadiness(conditions, generation, s, State{})
+		}
+	case !keepsReady:
+		if ready.Status == metav1.ConditionFalse {
+			// Everything else has recovered, so reset the conditions that described it.
+			setReadiness(conditions, generation, Waiting(check.Reason, ""), State{})
+		}
+		meta.SetStatusCondition(conditions, metav1.Condition{Type: ConditionReady, Status: metav1.ConditionUnknown,
+			ObservedGeneration: generation, Reason: check.Reason, Message: check.Message})
+	}
+}
+
+// causeOf returns the text of the error that a CheckFailing condition holds.
+func causeOf(check metav1.Condition) string {
+	return strings.TrimPrefix(check.Message, statusfield.CheckFailedMessage)
+}
+
+// asOf precedes the time at the end of a message that has replaced the first message of an outage.
+const asOf = " (as of "
+
+// isMessageDue reports whether a new error may replace the message of a CheckFailing condition.
+func isMessageDue(check metav1.Condition) bool {
+	start := check.LastTransitionTime.Time
+	_, suffix, _ := strings.CutLast(check.Message, asOf)
+	written, err := time.Parse(time.RFC3339+")", suffix)
+	if err != nil || written.After(time.Now()) {
+		written = start
+	}
+	return time.Since(written).Abs() >= max(time.Minute, written.Sub(start).Abs())
+}
+
+// nextMessage returns the message of a CheckFailing condition if it already reports cause, and
+// otherwise a new message that ends with the current time.
+func nextMessage(check metav1.Condition, cause string) string {
+	text := statusfield.CheckFailedMessage + cause
+	_, suffix, _ := strings.CutLast(check.Message, asOf)
+	if check.Message == Sanitize(text) || check.Message == Sanitize(text+asOf+suffix) {
+		return check.Message
+	}
+	return Sanitize(text + asOf + time.Now().UTC().Format(time.RFC3339) + ")")
 }

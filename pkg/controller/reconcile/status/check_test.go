@@ -92,7 +92,7 @@ func TestOnlyFailedChecksKeepReady(t *testing.T) {
 		"a child inside":   {func(w wrapper) error { return w(errors.Join(errDown, child)) }, false},
 	} {
 		got, want := conditionsOf(healthy), conditionsOf(healthy)
-		status.Set(&got, 1, status.FromError(test.err(func(err error) error { return status.CheckFailed(err, checkLimit) })))
+		status.Set(&got, 1, status.Combine(healthy, test.err(func(err error) error { return status.CheckFailed(err, checkLimit) })))
 		if test.keepsReady {
 			got = slices.DeleteFunc(got, func(c metav1.Condition) bool { return c.Type == status.ConditionCheckFailing })
 		} else {
@@ -110,7 +110,7 @@ func TestOnlyFailedChecksKeepReady(t *testing.T) {
 func TestFailedCheckDoesNotHideAMissingDependency(t *testing.T) {
 	conditions := conditionsOf(healthy)
 	missing := status.DependenciesNotFound("NotFound", "a Secret is missing")
-	status.SetWithDependencies(&conditions, 1, status.FromError(status.CheckFailed(errDown, checkLimit)), missing)
+	status.SetWithDependencies(&conditions, 1, status.Combine(healthy, status.CheckFailed(errDown, checkLimit)), missing)
 	if meta.IsStatusConditionTrue(conditions, status.ConditionReady) {
 		t.Errorf("got %q, want that the object is not Ready", describe(conditions))
 	}
@@ -122,7 +122,7 @@ func TestOwnConditionsAreKept(t *testing.T) {
 		{Type: "Finished", Status: "True", Reason: "Succeeded", Message: "Done: mine"},
 	}
 	s := &storedApp{app: newApp(slices.Clone(own))}
-	for _, state := range []status.State{healthy, status.FromError(status.CheckFailed(errDown, checkLimit)), healthy} {
+	for _, state := range []status.State{healthy, status.Combine(healthy, status.CheckFailed(errDown, checkLimit)), healthy} {
 		s.report(t, state)
 		if diff := cmp.Diff(own, s.app.Status.Conditions[:2]); diff != "" {
 			t.Errorf("after %s: conditions (-want +got):\n%s", state, diff)
@@ -145,8 +145,8 @@ func TestFailedChecksFollowTheTable(t *testing.T) {
 			for step := range 100 {
 				time.Sleep(time.Duration(random.IntN(5)) * time.Minute)
 				delay := time.Duration(random.IntN(8)/7*random.IntN(15)) * time.Minute
-				err := controller.RetryAfter(fmt.Errorf("request %d failed", step), delay)
-				state, isCheck := status.FromError(status.CheckFailed(err, checkLimit)), true
+				err := controller.RetryAfter(errDown, delay)
+				state, isCheck := status.Combine(healthy, status.CheckFailed(err, checkLimit)), true
 				switch n := random.IntN(200); {
 				case n < 40:
 					state, isCheck = healthy, false
@@ -169,8 +169,10 @@ func TestFailedChecksFollowTheTable(t *testing.T) {
 				switch elapsed := time.Since(since); {
 				case state == healthy:
 					row, ready, since = "succeeds", "True", time.Time{}
-				case !isCheck || ready == "" || ready == "False" || s.app.DeletionTimestamp != nil:
+				case !isCheck || s.app.DeletionTimestamp != nil:
 					row, ready, since = "plain", "False", time.Time{}
+				case ready == "" || ready == "False":
+					row, ready = "not Ready", "False"
 				case ready == "True" && (elapsed >= checkLimit || elapsed+delay > checkLimit):
 					row, ready, wantWrites = "expires", "Unknown", 1
 				case wasFailing:
@@ -179,10 +181,13 @@ func TestFailedChecksFollowTheTable(t *testing.T) {
 					row, wantWrites = "starts", 1
 				}
 				rows[row]++
-				outageWrites += writes
 				isFailing := !since.IsZero()
+				isCounted := row != "not Ready" // edits cause writes too
+				if isCounted {
+					outageWrites += writes
+				}
 				if s.statusOf("Ready") != ready || (s.statusOf("CheckFailing") == "True") != isFailing ||
-					isFailing && (writes != wantWrites || len(events) != wantWrites) || outageWrites > 3 {
+					(isFailing && isCounted && (writes != wantWrites || len(events) != wantWrites)) || outageWrites > 3 {
 					t.Fatalf("seed %d, step %d, row %q: got %q, the Events %q and %d writes (%d in the outage), want Ready=%s",
 						seed, step, row, describe(s.app.Status.Conditions), events, writes, outageWrites, ready)
 				}
@@ -192,13 +197,13 @@ func TestFailedChecksFollowTheTable(t *testing.T) {
 			}
 		})
 	}
-	if len(rows) != 5 {
-		t.Errorf("got the rows %v, want all five", rows)
+	if len(rows) != 6 {
+		t.Errorf("got the rows %v, want all six", rows)
 	}
 }
 
 func TestLimitHoldsAfterAWrongClock(t *testing.T) {
-	conditions, state := conditionsOf(healthy), status.FromError(status.CheckFailed(errDown, checkLimit))
+	conditions, state := conditionsOf(healthy), status.Combine(healthy, status.CheckFailed(errDown, checkLimit))
 	status.Set(&conditions, 1, state)
 	meta.FindStatusCondition(conditions, status.ConditionCheckFailing).LastTransitionTime.Time = time.Now().AddDate(1, 0, 0)
 	status.Set(&conditions, 1, state)
@@ -211,7 +216,7 @@ func TestFailedCheckDoesNotKeepADeletedObjectReady(t *testing.T) {
 	s := &storedApp{app: newApp(nil)}
 	s.delete()
 	s.report(t, healthy)
-	s.report(t, status.FromError(status.CheckFailed(errDown, checkLimit)))
+	s.report(t, status.Combine(healthy, status.CheckFailed(errDown, checkLimit)))
 	if s.statusOf("Ready") != "False" || s.statusOf("CheckFailing") != "" {
 		t.Errorf("got %q, want Ready=False without CheckFailing", describe(s.app.Status.Conditions))
 	}

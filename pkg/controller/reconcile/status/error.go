@@ -47,10 +47,11 @@ type stateError interface {
 // Only an Invalid error or an error with a State method can supply its own reason. All other errors
 // map to fixed reasons, so that alerts can select them.
 //
-// If err consists only of failed checks, [Set] can keep the object Ready. See [CheckFailed].
+// If err consists only of failed checks, [Set] makes a Ready object Unknown at once, because
+// FromError cannot know whether everything else is Ready. To keep it Ready, use [Combine].
 func FromError(err error) State {
 	state := fromErrors(err)
-	state.check = failedCheckOf(err)
+	state.check = failedCheckOf(err, state.message)
 	return state
 }
 
