@@ -35,6 +35,7 @@ var interfaceGroups = []interfaceGroup{
 	{"children", "children", 10, callLibrary("children")},
 	{"crd", "schema objects", 20, callLibrary("crd")},
 	{"adapter", "ConfigMaps", 500, callLibrary("adapter")},
+	{"errors", "joined errors", 500, callLibrary("errors")},
 	{"polls", "polled objects", 1000, (*operator).measurePolls},
 	{"jobs", "owners of a Job", 50, (*operator).measureJobs},
 }

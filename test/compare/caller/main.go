@@ -1,6 +1,6 @@
 // Command caller measures the interfaces of the library for the part interfaces of compare:
 //
-//	caller children|crd|adapter|polls|jobs SIZE ROUNDS SEED
+//	caller children|crd|adapter|errors|polls|jobs SIZE ROUNDS SEED
 //
 // It prints one JSON object for each row in each round. It is a program of its own, so that its
 // imports do not add to the memory of the contenders that compare itself provides.
@@ -30,10 +30,10 @@ var ctx = context.Background()
 func main() {
 	groups := map[string]func(random *rand.Rand, size, rounds int){
 		"children": callChildren, "crd": callCheckCRD, "adapter": callAdapter, "polls": callPolls,
-		"jobs": callJobs,
+		"jobs": callJobs, "errors": callFromError,
 	}
 	if len(os.Args) != 5 || groups[os.Args[1]] == nil {
-		log.Fatal("usage: caller children|crd|adapter|polls|jobs SIZE ROUNDS SEED")
+		log.Fatal("usage: caller children|crd|adapter|errors|polls|jobs SIZE ROUNDS SEED")
 	}
 	random := rand.New(rand.NewPCG(must(strconv.ParseUint(os.Args[4], 10, 64)), 0))
 	groups[os.Args[1]](random, must(strconv.Atoi(os.Args[2])), must(strconv.Atoi(os.Args[3])))
