@@ -12,4 +12,5 @@ func TestCRDsAdmitOnlyWhatDecodes(t *testing.T) {
 	crdtest.CheckCRD(t, "manifests/crd/example.com_cronjobs.yaml", &examplev1.CronJob{})
 	crdtest.CheckCRD(t, "manifests/crd/example.com_backups.yaml", &examplev1.Backup{})
 	crdtest.CheckCRD(t, "manifests/crd/example.com_tenants.yaml", &examplev1.Tenant{})
+	crdtest.CheckCRD(t, "manifests/crd/example.com_databases.yaml", &examplev1.Database{})
 }

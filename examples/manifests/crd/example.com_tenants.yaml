@@ -127,6 +127,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              mayHaveAccount:
+                description: |-
+                  mayHaveAccount is true once the Tenant has had its finalizer, so that a finalizer that gets
+                  lost returns even while the billing system is down.
+                type: boolean
               observedGeneration:
                 description: observedGeneration is the generation that this status
                   describes.

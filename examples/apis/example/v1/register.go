@@ -19,6 +19,7 @@ func Resource(resource string) schema.GroupResource {
 func AddToScheme(s *runtime.Scheme) error {
 	s.AddKnownTypes(SchemeGroupVersion, &Foo{}, &FooList{}, &CronJob{}, &CronJobList{}, &Tenant{}, &TenantList{})
 	s.AddKnownTypes(SchemeGroupVersion, &Backup{}, &BackupList{})
+	s.AddKnownTypes(SchemeGroupVersion, &Database{}, &DatabaseList{})
 	metav1.AddToGroupVersion(s, SchemeGroupVersion)
 	return nil
 }

@@ -57,6 +57,9 @@ type TenantStatus struct {
 	// +listMapKey=type
 	// +kubebuilder:validation:items:XValidation:rule="dyn(self.lastTransitionTime) != null",message="lastTransitionTime must be a valid date-time"
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
+	// mayHaveAccount is true once the Tenant has had its finalizer, so that a finalizer that gets
+	// lost returns even while the billing system is down.
+	MayHaveAccount bool `json:"mayHaveAccount,omitempty"`
 }
 
 // Quota returns the Tenant's ResourceQuota for one namespace.

@@ -41,6 +41,8 @@ func (f *sharedInformerFactory) ForResource(resource schema.GroupVersionResource
 		return &genericInformer{resource: resource.GroupResource(), informer: f.Example().V1().Backups().Informer()}, nil
 	case v1.SchemeGroupVersion.WithResource("cronjobs"):
 		return &genericInformer{resource: resource.GroupResource(), informer: f.Example().V1().CronJobs().Informer()}, nil
+	case v1.SchemeGroupVersion.WithResource("databases"):
+		return &genericInformer{resource: resource.GroupResource(), informer: f.Example().V1().Databases().Informer()}, nil
 	case v1.SchemeGroupVersion.WithResource("foos"):
 		return &genericInformer{resource: resource.GroupResource(), informer: f.Example().V1().Foos().Informer()}, nil
 	case v1.SchemeGroupVersion.WithResource("tenants"):

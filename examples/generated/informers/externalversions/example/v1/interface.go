@@ -12,6 +12,8 @@ type Interface interface {
 	Backups() TypedBackupInformer
 	// CronJobs returns a CronJobInformer.
 	CronJobs() TypedCronJobInformer
+	// Databases returns a DatabaseInformer.
+	Databases() TypedDatabaseInformer
 	// Foos returns a FooInformer.
 	Foos() TypedFooInformer
 	// Tenants returns a TenantInformer.
@@ -37,6 +39,11 @@ func (v *version) Backups() TypedBackupInformer {
 // CronJobs returns a TypedCronJobInformer.
 func (v *version) CronJobs() TypedCronJobInformer {
 	return &cronJobInformer{factory: v.factory, namespace: v.namespace, tweakListOptions: v.tweakListOptions}
+}
+
+// Databases returns a TypedDatabaseInformer.
+func (v *version) Databases() TypedDatabaseInformer {
+	return &databaseInformer{factory: v.factory, namespace: v.namespace, tweakListOptions: v.tweakListOptions}
 }
 
 // Foos returns a TypedFooInformer.
