@@ -9,7 +9,7 @@ var layers = [][]string{
 	{"canary"},
 	{"controller"},
 	{"controller/reconcile"},
-	{"controller/reconcile/job"},
+	{"controller/reconcile/external", "controller/reconcile/job"},
 	{"controller/webapp", "controller/applicationroute"},
 	{"process"},
 	{"manager"},
