@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -73,7 +74,7 @@ func (e Entry) Describe() string {
 	case e.State == StateDelayed:
 		return fmt.Sprintf("requeued in %s, or on the next event", until)
 	case e.State == StateQueued:
-		return fmt.Sprintf("has waited for a worker for %s", time.Since(e.QueuedAt).Round(time.Second))
+		return fmt.Sprintf("has waited for a worker for %s", time.Since(cmp.Or(e.QueuedAt, e.Since)).Round(time.Second))
 	case e.State == StateProcessing:
 		return fmt.Sprintf("running for %s", since)
 	}
