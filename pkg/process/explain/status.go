@@ -30,7 +30,7 @@ func diagnoseStatus(e controller.Entry, o metav1.Object) diagnosis {
 	// An object usually stays Ready during its cleanup, so only the queue shows that work.
 	isCleaningUp := deleted != nil && hasWorkLeft
 	hasFailed := statusfield.ReportedPhase(conditions) == statusfield.Failed
-	check := statusfield.FailingCheck(conditions)
+	check := decisiveCheck(conditions)
 	switch {
 	case deleted != nil && !hasWorkLeft && len(o.GetFinalizers()) > 0:
 		d.Verdict = blocked
@@ -66,6 +66,15 @@ func diagnoseStatus(e controller.Entry, o metav1.Object) diagnosis {
 // describeDeletion names the finalizers that hold up the deletion of o.
 func describeDeletion(o metav1.Object) string {
 	return "deleted, but held by the finalizer " + strings.Join(o.GetFinalizers(), ", ")
+}
+
+// decisiveCheck returns the condition of a failing check, or nil if there is none. It also returns
+// nil if Ready is False, because the check then does not decide whether the object works.
+func decisiveCheck(conditions []metav1.Condition) *metav1.Condition {
+	if meta.IsStatusConditionFalse(conditions, status.ConditionReady) {
+		return nil
+	}
+	return statusfield.FailingCheck(conditions)
 }
 
 // checkAdvice says what the Ready condition means while the checks of an object fail.

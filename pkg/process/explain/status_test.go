@@ -37,6 +37,7 @@ func TestDiagnoseChecksWorkAndDeletions(t *testing.T) {
 		return status.Combine(status.Ready("Available", ""), status.CheckFailed(errors.New("503"), limit))
 	}
 	healthy, noSpace := status.Ready("Available", "it exists"), status.Failed("JobFailed", "no space")
+	withoutPods := status.Combine(status.Progressing("RollingOut", "0 of 3"), status.CheckFailed(errors.New("503"), time.Hour))
 	var idle controller.Entry
 	batched := controller.Entry{State: controller.StateDelayed, Batched: true}
 
@@ -60,6 +61,10 @@ func TestDiagnoseChecksWorkAndDeletions(t *testing.T) {
 			retrying, atStatus, unchecked, doStays + "If the error persists, fix its cause."},
 		"the limit has passed": {after(healthy, check(0)), failing(controller.OutcomeError),
 			retrying, atWorker, "503", "The object might still work, but its readiness is unknown until a check succeeds. " + doRetry},
+		"a check fails, and no pod is ready": {after(healthy, withoutPods), failing(controller.OutcomeError),
+			retrying, atWorker, "503", doRetry},
+		"no pod was ready before a restart": {after(healthy, withoutPods), idle,
+			progressing, atStatus, "0 of 3; the state could not be checked: 503", doWait},
 		"Ready, and an event waits": {after(healthy), batched,
 			converged, atStatus, "it exists", doNothing},
 		"a rollout, and an event waits": {after(status.Progressing("RollingOut", "1 of 3")), batched,
