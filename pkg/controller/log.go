@@ -9,7 +9,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/internal/untrusted"
-	"github.com/steadwatch/steadwatch/pkg/internal/writes"
+	"github.com/steadwatch/steadwatch/pkg/internal/writeerror"
 )
 
 // routineCause names a cause for which reconciles also fail in a healthy cluster. It affects only
@@ -50,7 +50,7 @@ func routineCauseOf(err error, key cache.ObjectName) routineCause {
 func isStaleRead(err error, key cache.ObjectName) bool {
 	status, isStatus := err.(apierrors.APIStatus) //nolint:errorlint // allErrorsMatch unwraps
 	if !isStatus {
-		return err == writes.ErrOwnerStale //nolint:errorlint // allErrorsMatch unwraps
+		return err == writeerror.ErrOwnerStale //nolint:errorlint // allErrorsMatch unwraps
 	}
 	details := status.Status().Details
 	wasDeleted := apierrors.IsNotFound(err) && details != nil && details.Name == key.Name

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/internal/testapi"
-	"github.com/steadwatch/steadwatch/pkg/internal/writes"
+	"github.com/steadwatch/steadwatch/pkg/internal/writeerror"
 )
 
 func TestWhichFailuresAreLoggedAsErrors(t *testing.T) {
@@ -35,7 +35,7 @@ func TestWhichFailuresAreLoggedAsErrors(t *testing.T) {
 		"a conflict and an error":       {results: []error{errors.Join(conflict, errDown)}, wantErrors: 1},
 		"a retry in an hour":            {results: []error{RetryAfter(deleted, time.Hour)}, wantErrors: 1},
 		"a terminal conflict":           {results: []error{TerminalError(conflict)}, wantErrors: 1},
-		"a stale owner that lasts":      {results: times(4, writes.ErrOwnerStale), wantErrors: 1},
+		"a stale owner that lasts":      {results: times(4, writeerror.ErrOwnerStale), wantErrors: 1},
 		"a NotFound that lasts":         {results: times(4, deleted), wantErrors: 1},
 		"another object is missing":     {results: []error{apierrors.NewNotFound(services, "db")}, wantErrors: 1},
 		"a namespace is deleted":        {results: append(times(20, terminating), errors.Join(terminating, deleted))},

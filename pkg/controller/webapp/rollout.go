@@ -13,7 +13,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/apis/platform/v1alpha1"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
-	"github.com/steadwatch/steadwatch/pkg/internal/writes"
+	"github.com/steadwatch/steadwatch/pkg/internal/writeerror"
 )
 
 // rollout holds what a reconcile knows about the Deployment after it has tried to apply it.
@@ -117,7 +117,7 @@ func (c *Controller) hasTemplate(ctx context.Context, app *v1alpha1.WebApp, live
 // unlessRefusal returns the error of a dry run, or nil if validation or admission has refused it.
 // A refusal is an answer, whereas any other error needs a retry.
 func unlessRefusal(err error) error {
-	if writes.IsRefusal(err) {
+	if writeerror.IsRefusal(err) {
 		return nil
 	}
 	return err

@@ -16,7 +16,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
-	"github.com/steadwatch/steadwatch/pkg/internal/writes"
+	"github.com/steadwatch/steadwatch/pkg/internal/writefailure"
 	"github.com/steadwatch/steadwatch/pkg/manager"
 )
 
@@ -79,9 +79,9 @@ func TestAddToCacheAppliesFieldsAndTransforms(t *testing.T) {
 func TestEachReconcileOfTheFixtureKnowsOnlyItsOwnFailedWrites(t *testing.T) {
 	f := NewFixture(t, func(*shared.Scope, *controller.Queue) (manager.Controller, error) {
 		return manager.Controller{Reconcile: func(ctx context.Context, _ cache.ObjectName) (controller.Result, error) {
-			before := writes.HasFailed(ctx)
-			writes.RecordFailure(ctx)
-			return controller.Result{Reason: fmt.Sprint(before, writes.HasFailed(ctx))}, nil
+			before := writefailure.HasOccurred(ctx)
+			writefailure.Record(ctx)
+			return controller.Result{Reason: fmt.Sprint(before, writefailure.HasOccurred(ctx))}, nil
 		}}, nil
 	})
 	for range 2 {

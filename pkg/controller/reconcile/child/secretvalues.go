@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
-	"github.com/steadwatch/steadwatch/pkg/internal/writes"
+	"github.com/steadwatch/steadwatch/pkg/internal/writeerror"
 )
 
 // secretValues compares the configured values of a Secret with the stored values. For any other
@@ -99,7 +99,7 @@ func (v secretValues) recordApply(request, response informer.Object, err error) 
 	case v.digest == "":
 	case err == nil:
 		v.applied.Add(secretKey(response), appliedValues{v.digest, fieldpath.NewSet(v.missingFrom(response)...)})
-	case !writes.IsRefusal(err) && !apierrors.IsConflict(err): // the request may have succeeded
+	case !writeerror.IsRefusal(err) && !apierrors.IsConflict(err): // the request may have succeeded
 		v.applied.Remove(secretKey(request))
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/internal/testmode"
-	"github.com/steadwatch/steadwatch/pkg/internal/writes"
+	"github.com/steadwatch/steadwatch/pkg/internal/writeerror"
 )
 
 // The preconditions of a write detect a stale child, but they cannot detect that the write was
@@ -26,7 +26,7 @@ import (
 // ErrOwnerStale indicates that the owner changed, moved to another shard or was deleted after the
 // caller read it. A Set returns it wrapped, so check for it with errors.Is. Reconcile should return
 // the error immediately and write nothing else. The retry then reads the owner again.
-var ErrOwnerStale = writes.ErrOwnerStale
+var ErrOwnerStale = writeerror.ErrOwnerStale
 
 // errOwnerDeleted is returned instead of creating or adopting a child for an owner that is being
 // deleted. It is a terminal error, so Reconcile can return it without being requeued.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child/internal/removal"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child/internal/revision"
-	"github.com/steadwatch/steadwatch/pkg/internal/writes"
+	"github.com/steadwatch/steadwatch/pkg/internal/writeerror"
 )
 
 // An apply removes only the fields that its field manager owns alone. To remove the fields of other
@@ -42,7 +42,7 @@ func (a *attempt[T]) sendWithTakeover(ctx context.Context) (none T, _ error) {
 	fields := a.classifyFields()
 	hasTakenOver, err := a.takeOver(ctx, fields)
 	switch {
-	case err != nil && !writes.IsRefusal(err):
+	case err != nil && !writeerror.IsRefusal(err):
 		return none, err
 	case !hasTakenOver && rejection != nil:
 		return none, rejection
