@@ -18,6 +18,11 @@ fi
 if ! hash traefik actionlint ko helm 2>/dev/null; then
   micromamba create -y -q -p "$conda" --override-channels -c conda-forge traefik=3 actionlint ko kubernetes-helm=4
 fi
+if ! hash valkey-server valkey-cli 2>/dev/null; then # the first environment may already exist without it
+  micromamba create -y -q -p "$conda-valkey" --override-channels -c conda-forge valkey-server
+  mkdir -p "$conda/bin"
+  ln -sf "$conda-valkey/bin/valkey-server" "$conda-valkey/bin/valkey-cli" "$conda/bin/"
+fi
 if ! hash helm3 2>/dev/null; then # an environment can hold only one version of a package
   micromamba create -y -q -p "$conda-helm3" --override-channels -c conda-forge kubernetes-helm=3
   mkdir -p "$conda/bin"
