@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"flag"
@@ -27,11 +28,11 @@ import (
 
 // runOperator creates a Secret for the ConfigMap named "a". Like many real operators, it starts only
 // if its environment provides what it needs: "webhook", "config-file", "installation", "in-cluster",
-// "external" or "nothing". It returns only with an error.
+// "external", "valkey" or "nothing". It returns only with an error.
 func runOperator(needs string) error {
 	flags := flag.NewFlagSet("operator", flag.ExitOnError)
 	webhookPort, configFile := flags.String("webhook-port", "", ""), flags.String("config", "", "")
-	api := flags.String("api", "", "")
+	api, valkey := flags.String("api", "", ""), flags.String("valkey", "", "")
 	_ = flags.Parse(os.Args[1:]) // It exits after an error.
 
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
@@ -66,6 +67,10 @@ func runOperator(needs string) error {
 				createDatabase(*api)
 			}
 			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+			if needs == "valkey" {
+				secret.StringData = map[string]string{"password": rand.Text()}
+				log.Print("set the password: ", setPassword(*valkey, secret.StringData["password"]))
+			}
 			_, err := core.Secrets(o.(*corev1.ConfigMap).Namespace).Create(ctx, secret, metav1.CreateOptions{})
 			log.Print("create the Secret: ", err)
 		}},
@@ -91,6 +96,18 @@ func createDatabase(api string) {
 			return
 		}
 	}
+}
+
+// setPassword creates or updates the user "a" in Valkey.
+func setPassword(address, password string) error {
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	fmt.Fprintf(conn, "ACL SETUSER a on resetpass >%s\r\n", password) // a failure shows in Read
+	_, err = conn.Read(make([]byte, 100))
+	return err
 }
 
 // runFake serves an external system in which each POST creates a database.

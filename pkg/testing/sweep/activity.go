@@ -52,6 +52,13 @@ func (a *activity) noteRequest(methodAndPath string) (done func()) {
 	}
 }
 
+// discount subtracts from the idle time a period for which the sweep has held up the controller.
+func (a *activity) discount(d time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.latest = a.latest.Add(min(d, time.Since(a.latest)))
+}
+
 // isIdleFor reports whether no request is in flight and there has been no activity for at least d.
 func (a *activity) isIdleFor(d time.Duration) bool {
 	a.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/compare"
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/external"
 )
 
 // baseline holds the expected behavior of the controller: the object states and the requests that
@@ -39,7 +40,12 @@ func newBaseline(runs []*result, steps int, ignore compare.IgnoreList) (*baselin
 func findCommonRequests(runs []*result) commonRequests {
 	first := runs[0]
 	common := commonRequests{listedAtStart: first.listedAtStart, watched: first.requests.watched.Intersection(first.written)}
-	common.commonCalls = findCommonCalls(runs)
+	var logs []external.Log
+	for _, r := range runs {
+		logs = append(logs, r.external)
+	}
+	common.calls = external.NewBaseline(logs)
+	redact := newRedactor(first.secrets)
 	writes := make([][]writeID, len(runs))
 	reads := make([][]readID, len(runs))
 	for i, r := range runs {
@@ -49,7 +55,10 @@ func findCommonRequests(runs []*result) commonRequests {
 				writes[i] = append(writes[i], w.writeID)
 			}
 		}
-		reads[i] = slices.Concat(r.requests.reads, common.readsOf(r))
+		reads[i] = slices.Clone(r.requests.reads)
+		for _, call := range common.calls.OtherCalls(r.external) {
+			reads[i] = append(reads[i], readID{call.Step, externalResource, redact(call.String()), call})
+		}
 		reads[i] = slices.DeleteFunc(reads[i], func(id readID) bool { return id.step == startup })
 	}
 	var occasionalReads []string

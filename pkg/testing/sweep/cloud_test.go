@@ -33,34 +33,54 @@ type database struct {
 	Tag    string `json:"tag,omitempty"`
 	Size   string `json:"size,omitempty"`
 	Nonce  string `json:"nonce,omitempty"` // random in each call
+
+	visibleAt time.Time
 }
+
+func (d database) isPending() bool { return time.Now().Before(d.visibleAt) }
 
 // api is a style of the fake cloud's API.
 type api struct {
 	// hasOnePath makes each call a POST to /rpc. Otherwise, the method says what a call does.
 	hasOnePath bool
 	newID      func(count int) string
+	// isAsync makes a creation return status 202. The database appears half a second later.
+	isAsync bool
+	// redirects sends each call on to another path at the fake's own address.
+	redirects bool
+	// keepsTombstones makes a deletion replace the database with an entry that calls cannot see.
+	keepsTombstones bool
 }
 
 var (
 	restAPI    = api{newID: func(count int) string { return fmt.Sprint("db-", count) }}
 	rpcAPI     = api{hasOnePath: true, newID: func(int) string { return rand.Text() }}
 	numericAPI = api{newID: strconv.Itoa}
+
+	asyncAPI       = api{newID: restAPI.newID, isAsync: true}
+	redirectingAPI = api{newID: restAPI.newID, isAsync: true, redirects: true}
 )
 
 // cloud is the fake of a service for databases.
 type cloud struct {
 	api
-	mu        sync.Mutex
-	databases []database
-	count     int
+	mu         sync.Mutex
+	databases  []database
+	tombstones []database
+	count      int
 }
 
 func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.URL.Path == "/state" {
-		_ = json.NewEncoder(w).Encode(map[string][]database{"databases": c.databases})
+		visible := slices.DeleteFunc(slices.Concat(c.tombstones, c.databases), database.isPending)
+		_ = json.NewEncoder(w).Encode(map[string][]database{"databases": visible})
+		return
+	}
+	if c.redirects && !r.URL.Query().Has("moved") {
+		own := r.Context().Value(http.LocalAddrContextKey)
+		http.Redirect(w, r, fmt.Sprint("http://", own, r.URL.Path, "?moved&", r.URL.RawQuery), http.StatusTemporaryRedirect)
 		return
 	}
 	var in database
@@ -85,12 +105,22 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.count++
 		i = len(c.databases)
 		c.databases = append(c.databases, database{ID: c.newID(c.count), Name: in.Name, Token: in.Token, Tag: in.Tag, Size: in.Size})
+		if c.isAsync {
+			c.databases[i].visibleAt = time.Now().Add(500 * time.Millisecond)
+			w.WriteHeader(http.StatusAccepted)
+		}
+	case i >= 0 && in.Action != http.MethodPost && c.databases[i].isPending():
+		w.WriteHeader(http.StatusConflict)
+		return
 	case i < 0:
 		w.WriteHeader(http.StatusNotFound)
 		return
 	case in.Action == http.MethodPut:
 		c.databases[i].Tag, c.databases[i].Size = in.Tag, in.Size
 	case in.Action == http.MethodDelete:
+		if c.keepsTombstones {
+			c.tombstones = append(c.tombstones, database{ID: c.databases[i].ID, Name: c.databases[i].Name, Size: "deleted"})
+		}
 		c.databases = slices.Delete(c.databases, i, i+1)
 		_, _ = w.Write([]byte("{}"))
 		return
@@ -123,7 +153,7 @@ func (a api) call(ctx context.Context, address, action string, in database) (out
 	}
 	defer response.Body.Close()
 	switch response.StatusCode {
-	case http.StatusOK:
+	case http.StatusOK, http.StatusAccepted:
 		return out, json.NewDecoder(response.Body).Decode(&out)
 	case http.StatusNotFound:
 		return out, errNotFound

@@ -54,6 +54,42 @@ func TestCorrectExternalOperators(t *testing.T) {
 	}
 }
 
+func TestCorrectOperatorsPassFiveSweeps(t *testing.T) {
+	for name, newScenario := range correctOperators {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for i := range 5 {
+				t.Run(fmt.Sprint(i+1), func(t *testing.T) {
+					s := newScenario(t)
+					s.ControlPlane, s.Settle, s.Baselines, s.Parallel = plane.ForTest(t), time.Second, 2, 8
+					sweep.Test(t, s)
+				})
+			}
+		})
+	}
+}
+
+// The new version creates a network for itself, which no step has asked for.
+func TestUpgradePassesFiveSweeps(t *testing.T) {
+	t.Parallel()
+	for range 5 {
+		s := operator{api: restAPI, key: "name"}.scenario("shop")
+		s.Upgrade = &sweep.Upgrade{Previous: s.Controller, AfterStep: 1}
+		s.Steps[0].Apply = databases("small", []string{"shop"})
+		s.Steps = slices.Insert(s.Steps, 1, sweep.Step{Apply: spec("")})
+		s.Steps = append(s.Steps, sweep.Step{Delete: spec("")})
+		s.Controller = func(ctx context.Context, config *rest.Config) error {
+			if _, err := restAPI.call(ctx, proxyAddress, "POST", database{Name: "network"}); err != nil {
+				return err
+			}
+			return s.Upgrade.Previous(ctx, config)
+		}
+		s.Timeout = shortTimeout
+		report, err := sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile("^upgrade$")})
+		expect(t, report, err, "0 of 1 runs have findings. Passed: 1", "do not test for leaks: external.databases/*")
+	}
+}
+
 func TestExternalWithoutListen(t *testing.T) {
 	const runs = "down-before"
 	t.Run("bug", func(t *testing.T) {

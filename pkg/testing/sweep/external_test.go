@@ -183,6 +183,13 @@ func TestInvalidExternal(t *testing.T) {
 		{sweep.External{URL: url, State: "/state", Listen: "localhost:$PORT1"}, "listen: the fake has this port"},
 		{sweep.External{URL: url, State: "/state", Faults: allExternalFaults}, "faults: these faults are injected"},
 		{sweep.External{URL: url, State: "/state", Faults: []sweep.ExternalFault{"429"}}, `faults: got "429", want stale or throttled`},
+		{sweep.External{URL: url, State: "/state", StateCommand: []string{"true"}}, "stateCommand: remove either"},
+		{sweep.External{URL: "tcp://" + fakeAddress, State: "/state"}, "stateCommand: with tcp"},
+		{sweep.External{URL: "tcp://127.0.0.1", StateCommand: []string{"true"}}, "url: want only a host and a port"},
+		{sweep.External{URL: "tcp://" + fakeAddress, StateCommand: []string{"true"}, Faults: allExternalFaults}, "faults: these"},
+		{sweep.External{StateCommand: []string{"true"}}, "url: concurrent runs would share one state"},
+		{sweep.External{URL: url, State: "/state", Hosts: []string{"a.invalid"}}, "hosts: set listen"},
+		{sweep.External{URL: url, State: "/state", Listen: proxyAddress, Hosts: []string{"https://a.invalid"}}, "hosts[0]: want a name"},
 	} {
 		s := operator{}.scenario("shop")
 		s.External = &test.external

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -24,6 +26,9 @@ type operator struct {
 	key string
 	// bug is a key of externalBugs, or empty.
 	bug string
+	// habit is something correct that can look like a leak: "shared network", "lasting network",
+	// "final snapshot", "retention", or empty.
+	habit string
 	// isDirect makes the operator call the fake, in a scenario without External.Listen.
 	isDirect bool
 }
@@ -34,10 +39,14 @@ func (o operator) scenario(names ...string) sweep.Scenario {
 	if o.isDirect {
 		external.Listen = ""
 	}
+	var started sync.Map
 	return sweep.Scenario{
-		Controller: toyOf(func(c *toy, _ *corev1.ConfigMap) error { return o.reconcileAll(c) }),
-		Actor:      serve(func() http.Handler { return &cloud{api: o.api} }),
-		External:   external,
+		Controller: newToy(func(c *toy) reconcileFunc {
+			_, c.hasRestarted = started.LoadOrStore(c.namespace, true)
+			return func(*corev1.ConfigMap) error { return o.reconcileAll(c) }
+		}),
+		Actor:    serve(func() http.Handler { return &cloud{api: o.api} }),
+		External: external,
 		Steps: []sweep.Step{
 			{Apply: spec("") + "\n---\n" + databases("small", names), Want: databases("small", names)},
 			{Delete: databases("small", names), Gone: databases("small", names)},
@@ -91,6 +100,11 @@ func (o operator) desired(m *corev1.ConfigMap) database {
 
 // findOrCreate returns the database of an object that has no recorded ID.
 func (o operator) findOrCreate(c *toy, m *corev1.ConfigMap) (database, error) {
+	if strings.HasSuffix(o.habit, "network") {
+		if _, err := o.send(c, http.MethodPost, database{Name: "network"}); err != nil {
+			return database{}, err
+		}
+	}
 	want := o.desired(m)
 	if o.key == "name" || o.key == "tag" {
 		if found, err := o.send(c, http.MethodGet, want); !errors.Is(err, errNotFound) {
@@ -112,7 +126,7 @@ func (o operator) reconcile(c *toy, m *corev1.ConfigMap) error {
 	if m.DeletionTimestamp != nil {
 		return o.finalize(c, m)
 	}
-	if len(m.Finalizers) == 0 {
+	if len(m.Finalizers) == 0 && o.bug != "no finalizer" {
 		m.Finalizers = []string{databaseFinalizer}
 		if o.bug != "creation before the finalizer" {
 			return c.update(m)
@@ -140,7 +154,11 @@ func (o operator) reconcile(c *toy, m *corev1.ConfigMap) error {
 }
 
 func (o operator) finalize(c *toy, m *corev1.ConfigMap) error {
+	isOrphaned := slices.Contains(m.Finalizers, metav1.FinalizerOrphanDependents)
 	m.Finalizers = nil
+	if isOrphaned || o.habit == "retention" || (o.bug == "cleanup only after a crash" && !c.hasRestarted) {
+		return c.update(m)
+	}
 	id := m.Annotations["id"]
 	if id == "" && o.key != "" && o.bug != "deletion trusts an empty status" {
 		// Only a repeated creation finds the database of a token.
@@ -157,12 +175,45 @@ func (o operator) finalize(c *toy, m *corev1.ConfigMap) error {
 		}
 	}
 	if id != "" {
-		_, err := o.send(c, http.MethodDelete, database{ID: id})
-		if err != nil && !errors.Is(err, errNotFound) && o.bug != "swallowed error of a deletion" {
+		if err := o.delete(c, m, id); err != nil && o.bug != "swallowed error of a deletion" {
+			return err
+		}
+	}
+	if o.habit == "shared network" {
+		if err := o.releaseNetwork(c); err != nil {
 			return err
 		}
 	}
 	return c.update(m)
+}
+
+func (o operator) delete(c *toy, m *corev1.ConfigMap, id string) error {
+	if o.habit == "final snapshot" {
+		if _, err := o.send(c, http.MethodPost, database{Name: "snapshot-of-" + m.Name}); err != nil {
+			return err
+		}
+	}
+	if o.bug == "deletion by the wrong key" {
+		id = m.Name
+	}
+	_, err := o.send(c, http.MethodDelete, database{ID: id})
+	if errors.Is(err, errNotFound) && o.bug != "404 of a deletion is an error" {
+		return nil
+	}
+	return err
+}
+
+// releaseNetwork deletes the network if all objects are being deleted.
+func (o operator) releaseNetwork(c *toy) error {
+	users, err := c.configMaps.List(c.ctx, metav1.ListOptions{LabelSelector: "database"})
+	if err != nil || slices.ContainsFunc(users.Items, func(m corev1.ConfigMap) bool { return m.DeletionTimestamp == nil }) {
+		return err
+	}
+	network, err := o.send(c, http.MethodGet, database{Name: "network"})
+	if err == nil {
+		_, err = o.send(c, http.MethodDelete, network)
+	}
+	return unless(func(err error) bool { return errors.Is(err, errNotFound) }, err)
 }
 
 // externalBugs maps each seeded bug to the operator's key, a run that finds the bug, and the finding

@@ -58,6 +58,9 @@ func (s *sweep) sweepFaults(ctx context.Context) (err error) {
 				return err
 			}
 		}
+		if err := plane.WaitForGarbageCollector(ctx); err != nil {
+			return err
+		}
 	}
 	defer func() { err = errors.Join(plane.Err(), err) }()
 	runner, err := s.newRunner(ctx, plane)
@@ -101,20 +104,32 @@ func (s *sweep) newRunner(ctx context.Context, plane *controlplane.ControlPlane)
 		return nil, err
 	}
 	existing, err := cluster.list(ctx, objectKey{resource: secrets})
-	return &runner{scenario: s.scenario, ignore: s.ignore, isVerbose: s.options.Verbose, cluster: cluster, secrets: existing}, err
+	return &runner{
+		scenario: s.scenario, ignore: s.ignore, isVerbose: s.options.Verbose,
+		cluster: cluster, secrets: existing, certificate: s.certificate,
+	}, err
 }
 
 // executeBaselines runs the scenario several times without faults and returns the results. The runs
 // start more than a second apart, so that values derived from the clock differ between them.
 func (s *sweep) executeBaselines(ctx context.Context, runner *runner) ([]*result, error) {
 	s.progress.Print("running the scenario without faults")
-	runs := make([]*result, s.scenario.Baselines)
+	var first []*result
+	if s.certificate != nil { // The controller may ignore the proxy, so one run goes ahead alone.
+		res, err := runner.execute(ctx, fault{}, runBaseline)
+		if err != nil {
+			return nil, err
+		}
+		first = append(first, res)
+	}
+	runs := make([]*result, s.scenario.Baselines-len(first))
 	start := time.Now()
-	return runs, s.inParallel(ctx, len(runs), func(ctx context.Context, i int) (err error) {
+	err := s.inParallel(ctx, len(runs), func(ctx context.Context, i int) (err error) {
 		if err := sleep(ctx, time.Until(start.Add(time.Duration(i)*1100*time.Millisecond))); err != nil {
 			return err
 		}
 		runs[i], err = runner.execute(ctx, fault{}, runBaseline)
 		return err
 	})
+	return append(first, runs...), err
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/compare"
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/external"
 )
 
 // run is a single execution of a scenario, with at most one fault. It owns a namespace and the
@@ -31,14 +32,16 @@ type run struct {
 	// listedAtStart holds the resources that the controller lists while it starts. It is nil in the
 	// baseline runs and in the upgrade run.
 	listedAtStart sets.Set[string]
-	// vocabulary is that of the baseline, or nil if there is none yet.
-	vocabulary sets.Set[string]
+	// calls describes the external calls of the baseline. It is zero if there is no baseline yet.
+	calls         external.Baseline
+	certificate   *external.Certificate // nil without External.Hosts
+	sharedSecrets Objects               // the Secrets that existed before the first run
 
 	executor    *stepExecutor
 	interceptor *interceptor
 	injector    *injector
-	fake        *fake     // nil without Scenario.External
-	controller  *instance // mu guards it against the calls to the external system
+	system      *external.System // nil without Scenario.External
+	controller  *instance        // mu guards it against the calls to the external system
 	log         logBuffer
 	hasDied     atomic.Bool // true if the controller has exited by itself, or has failed to start
 
@@ -59,7 +62,7 @@ func newRun(ctx context.Context, scenario Scenario, ignore compare.IgnoreList, c
 		trace:      &trace{log: &r.log},
 	}
 	ctx = klog.NewContext(ctx, textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(&r.log))))
-	r.ctx, r.fail = context.WithCancelCause(context.WithValue(ctx, runKey{}, runInfo{namespace, &r.log, r.expand}))
+	r.ctx, r.fail = context.WithCancelCause(withRun(ctx, runInfo{namespace: namespace, log: &r.log, expand: r.expand}))
 	r.recorder = &recorder{
 		ctx: r.ctx, scope: r.scope, normalizer: r.normalizer, onChange: r.onEvent, fail: r.fail,
 		watched: map[schema.GroupResource]bool{}, included: map[objectID]bool{},
@@ -98,11 +101,13 @@ func (r *run) prepareAndRun(body func() error) error {
 		onExit := func(err error) {
 			err = errors.New("the actor " + describeExit(err))
 			if r.scenario.External != nil {
-				err = fakeError{err}
+				err = external.Error{Err: err}
 			}
 			r.fail(err)
 		}
-		actor, err := startInstance(r.ctx, r.scope.cluster.config, r.scenario.Actor, forward, onExit)
+		info := runOf(r.ctx)
+		info.gracePeriod = 10 * time.Second
+		actor, err := startInstance(withRun(r.ctx, info), r.scope.cluster.config, r.scenario.Actor, forward, onExit)
 		if err != nil {
 			return err
 		}
@@ -110,11 +115,11 @@ func (r *run) prepareAndRun(body func() error) error {
 		// be ignored.
 		defer func() { _ = actor.stop() }()
 	}
-	if external := r.scenario.External; external != nil {
-		if err := r.connectToFake(); err != nil {
+	if e := r.scenario.External; e != nil {
+		if err := r.connectToSystem(); err != nil {
 			return err
 		}
-		if external.Listen != "" {
+		if e.Listen != "" {
 			stop, err := r.startCallProxy()
 			if err != nil {
 				return err
@@ -165,8 +170,12 @@ func (e controllerError) Error() string { return "the controller " + string(e) }
 // resources. It returns a controllerError if the controller lists nothing.
 func (r *run) startController(controller RunFunc) (err error) {
 	r.activity.noteChange()
+	info := runOf(r.ctx)
+	if r.certificate != nil {
+		info.env = r.certificate.Environment(r.expand(r.scenario.External.Listen))
+	}
 	r.mu.Lock()
-	r.controller, err = startInstance(r.ctx, r.scope.cluster.config, controller, r.interceptor.intercept, r.onExit)
+	r.controller, err = startInstance(withRun(r.ctx, info), r.scope.cluster.config, controller, r.interceptor.intercept, r.onExit)
 	r.mu.Unlock()
 	if err != nil {
 		return err

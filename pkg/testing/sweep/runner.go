@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/compare"
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/external"
 )
 
 // runner executes the runs of a scenario on one control plane.
@@ -21,15 +22,37 @@ type runner struct {
 	cluster   *cluster
 	secrets   Objects   // the Secrets that existed before the first run
 	baseline  *baseline // nil until the baseline runs have finished
+
+	certificate *external.Certificate // nil without External.Hosts
 }
 
 // execute sets up a run with the fault f, calls body, and then deletes the objects that the run
 // created. It returns an error only if the run could not be completed.
+//
+// If the external system does not come up, the run is repeated once, because a busy machine can
+// delay the start of a server.
 func (r *runner) execute(ctx context.Context, f fault, body func(*checker) error) (*result, error) {
+	hasStarted := false
+	res, err := r.executeOnce(ctx, f, func(c *checker) error {
+		hasStarted = true
+		return body(c)
+	})
+	if _, isExternal := errors.AsType[external.Error](err); isExternal && !hasStarted {
+		res, err = r.executeOnce(ctx, f, body)
+	}
+	if err == nil && r.certificate != nil && r.baseline == nil {
+		err = checkProxyUse(res)
+	}
+	return res, err
+}
+
+func (r *runner) executeOnce(ctx context.Context, f fault, body func(*checker) error) (*result, error) {
 	res := &result{fault: f, observations: map[int]compare.Observation{}}
 	c := &checker{run: newRun(ctx, r.scenario, r.ignore, r.cluster, f), result: res, baseline: r.baseline}
+	c.certificate = r.certificate
+	c.sharedSecrets = r.secrets
 	if r.baseline != nil {
-		c.vocabulary = r.baseline.vocabulary
+		c.calls = r.baseline.calls
 	}
 	err := c.prepareAndRun(func() error {
 		if c.baseline == nil {
@@ -49,10 +72,13 @@ func (r *runner) execute(ctx context.Context, f fault, body func(*checker) error
 	res.written = c.recorder.resources()
 	res.secrets = secretTexts(slices.Concat(r.secrets, c.recorder.versionsOf(secrets.Resource)), c.normalizer)
 	res.finalizers = c.recorder.history().customFinalizers()
-	if c.fake != nil {
-		res.hadExternalItems = c.fake.hadItems.Load()
-		res.secrets = append(res.secrets, c.fake.credentials.texts(c.normalizer)...)
+	if c.system != nil {
+		res.external = c.system.Log()
+		for _, credential := range c.system.Credentials() {
+			res.secrets = append(res.secrets, printedForms(credential, c.normalizer)...)
+		}
 	}
+	res.secrets = withoutNames(res.secrets, c.executor.steps, c.normalizer)
 	if r.baseline != nil {
 		res.secrets = append(res.secrets, r.baseline.secrets...)
 	}
@@ -61,8 +87,8 @@ func (r *runner) execute(ctx context.Context, f fault, body func(*checker) error
 	if r.isVerbose || c.hasDied.Load() {
 		res.log = redact(strings.TrimSpace(c.log.String()))
 	}
-	if _, isFakeError := errors.AsType[fakeError](err); isFakeError {
-		return nil, fakeError{res.errorWithTrace(redact(err.Error()))}
+	if _, isExternal := errors.AsType[external.Error](err); isExternal {
+		return nil, external.Error{Err: res.errorWithTrace(redact(err.Error()))}
 	}
 	if err != nil {
 		return nil, res.errorWithTrace(redact(err.Error()))

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/testing/internal/progress"
 	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/compare"
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/external"
 )
 
 // Run is like [Test], but returns the report instead of failing a test. Use it in a command, or in
@@ -49,6 +52,7 @@ type sweep struct {
 	// called only once for each run.
 	isSelected    func(run string) bool
 	isOnlyUpgrade bool
+	certificate   *external.Certificate // nil without External.Hosts
 
 	progress *log.Logger
 	runsLeft atomic.Int64 // the number of unfinished runs in the current phase
@@ -61,6 +65,12 @@ func (s *sweep) run(ctx context.Context) (_ *Report, err error) {
 	s.scenario = s.scenario.withDefaults()
 	if s.ignore, err = compare.ParseIgnoreList(s.scenario.Ignore); err != nil {
 		return nil, err
+	}
+	if e := s.scenario.External; e != nil && len(e.Hosts) > 0 {
+		if s.certificate, err = external.NewCertificate(e.Hosts); err != nil {
+			return nil, fmt.Errorf("external.hosts: make a certificate: %w", err)
+		}
+		defer os.Remove(s.certificate.File)
 	}
 	s.progress = log.New(cmp.Or(s.options.Progress, io.Discard), "", 0)
 	defer progress.Start(func() {
@@ -80,7 +90,7 @@ func (s *sweep) run(ctx context.Context) (_ *Report, err error) {
 	if len(s.runs) == 0 {
 		return nil, err
 	}
-	_, s.isFakeBroken = errors.AsType[fakeError](err)
+	_, s.isFakeBroken = errors.AsType[external.Error](err)
 	return reporter{&s.sweepResults, s.options}.report(err != nil), err
 }
 

@@ -20,7 +20,12 @@ import (
 
 var plane controlplane.Shared
 
-func TestMain(m *testing.M) { os.Exit(plane.Main(m)) }
+func TestMain(m *testing.M) {
+	if url := os.Getenv("SDK_URL"); url != "" {
+		os.Exit(runSDK(url))
+	}
+	os.Exit(plane.Main(m))
+}
 
 // shortTimeout is the Timeout for sweeps that are expected to have findings. A false finding caused
 // by the short timeout cannot fail such a test.

@@ -29,6 +29,8 @@ type toy struct {
 	secrets    coreclient.SecretInterface
 	informers  informers.SharedInformerFactory
 	queue      workqueue.TypedRateLimitingInterface[string]
+
+	hasRestarted bool // set only by the controllers that use it
 }
 
 // reconcileFunc reconciles the owner. spec is a copy from the cache.

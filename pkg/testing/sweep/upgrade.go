@@ -3,6 +3,7 @@ package sweep
 import (
 	"github.com/steadwatch/steadwatch/pkg/testing/controlplane"
 	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/compare"
+	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/external"
 )
 
 // upgradeRunName is the name of the run that tests an upgrade.
@@ -48,11 +49,14 @@ func upgradeController(c *checker, plane *controlplane.ControlPlane) error {
 	if err != nil {
 		return err
 	}
-	itemsBefore := c.fake.state()
+	itemsBefore := c.externalItems()
 	for _, path := range c.scenario.CRDs {
 		if err := plane.ApplyFile(c.ctx, path); err != nil {
 			return err
 		}
+	}
+	if err := plane.WaitForGarbageCollector(c.ctx); err != nil {
+		return err
 	}
 	c.scope.cluster.mapper.Reset()
 	if err := c.startController(c.scenario.Controller); err != nil {
@@ -66,6 +70,13 @@ func upgradeController(c *checker, plane *controlplane.ControlPlane) error {
 	if _, err := c.activity.waitFor(c.ctx, func() (bool, error) { return c.activity.isIdleFor(timeout), nil }); err != nil {
 		return err
 	}
+	// What the new version creates for itself at its start belongs to no step.
+	c.origins = c.origins.With(c.externalItems(), func(item compare.Item) int {
+		if item.Owner == compare.NoOwner {
+			return external.NoStep
+		}
+		return c.scenario.Upgrade.AfterStep - 1
+	})
 	if err := c.checkStep(c.scenario.Upgrade.AfterStep-1, timeout); err != nil {
 		return err
 	}
@@ -75,7 +86,7 @@ func upgradeController(c *checker, plane *controlplane.ControlPlane) error {
 	findings, changes := compare.CompareUpgrade(compare.UpgradeSnapshot{
 		Before: before.latest(), Between: between, After: history.latest(), WritesStatus: c.requests.snapshot().objectsWithStatusWrites(),
 	}, c.normalizer)
-	findings = append(findings, compare.CompareUpgradeItems(itemsBefore, c.fake.state())...)
+	findings = append(findings, compare.CompareUpgradeItems(itemsBefore, c.externalItems())...)
 	findings, ignoredFindings := c.ignore.Filter(findings)
 	changes, ignoredChanges := c.ignore.Filter(changes)
 	c.result.findings = append(findings, c.result.findings...)

@@ -7,6 +7,8 @@
 //	normalize.go  replaces values that always differ between runs, such as UIDs and the namespace
 //	flatten.go    converts an object into a list of fields
 //	state.go      collects the fields of all objects after a step, and compares two such states
+//	external.go   does the same for the items of an external system
+//	secretref.go  replaces the passwords in these items with references to Secrets
 //	baseline.go   learns from the runs without faults which fields can be compared
 //	skip.go       filters out differences that are caused by a step that the controller skipped
 //	upgrade.go    compares the objects before and after an upgrade of the controller

@@ -98,6 +98,12 @@ func (n *Normalizer) SetDeleted(o *unstructured.Unstructured, isDeleted bool) {
 	n.deleted[o.GetUID()] = isDeleted
 }
 
+func (n *Normalizer) isDeleted(o *unstructured.Unstructured) bool {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	return n.deleted[o.GetUID()]
+}
+
 // isNameDeleted reports whether all objects with the name a.name were deleted. It considers only
 // objects that were passed to SetDeleted, because other objects can come from a dry run. If there
 // are no such objects, it returns false.

@@ -1,4 +1,4 @@
-package sweep
+package external
 
 import (
 	"bytes"
@@ -18,6 +18,8 @@ type staleReads struct {
 	write   string         // the request of the write, or "" before the write
 	created []compare.Item // the items that the write has created
 	end     time.Time      // zero before the first stale answer
+
+	isInjected bool // true once the run has recorded the fault
 }
 
 // start hides the changes of a write from the following reads.

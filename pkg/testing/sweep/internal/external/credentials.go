@@ -1,4 +1,4 @@
-package sweep
+package external
 
 import (
 	"encoding/json"
@@ -9,18 +9,24 @@ import (
 	"sync"
 
 	"k8s.io/apimachinery/pkg/util/sets"
-
-	"github.com/steadwatch/steadwatch/pkg/testing/sweep/internal/compare"
 )
 
 var (
-	credentialName = regexp.MustCompile(`(?i)auth|cookie|credential|passw|pwd|secret|session|signature|token|.key$|^(pass|sig)$`)
-	passwordInURL  = regexp.MustCompile(`://[^/:@\s]*:([^/@\s]+)@`)
+	credentialName = regexp.MustCompile(`(?i)auth|cookie|credential|hash$|passw|pwd|secret|session|signature|token|.key$|^(pass|sig)$`)
+	// credentialInText captures a password in a URL or in SQL, and the hash of a password.
+	credentialInText = regexp.MustCompile(
+		`(?i)://[^/:@\s]*:([^/@\s]+)@|(?:password|identified by)[ =]+e?'([^']+)'|\b([0-9a-f]{64})\b|(scram-sha-\d+\$\S+)`)
+	// credentialInCall captures a password in Valkey's AUTH and ACL commands, in PostgreSQL's
+	// login, and in an HTTP header.
+	credentialInCall = regexp.MustCompile(
+		`(?i)(?:^|\d )auth (\S+)(?: ([^*\s]\S*))?| >(\S+)|^p\x00{3}(?s:.)([^\x00]+)\x00$|authorization: \S+ (\S+)`)
+	// lineBreakOfRESP matches what separates the arguments of a command to Valkey.
+	lineBreakOfRESP = regexp.MustCompile(`\r\n(\$\d+\r\n)?`)
 )
 
 // credentials collects the values that the report must redact from the calls to an external system
-// and from its state. It recognizes them by the name of their header, parameter or field. The zero
-// value is ready for use, and it is safe for concurrent use.
+// and from its state. It recognizes them by the name of their header, parameter or field, or by
+// the words around them. The zero value is ready for use, and it is safe for concurrent use.
 type credentials struct {
 	mu     sync.Mutex
 	values sets.Set[string]
@@ -80,9 +86,7 @@ func (c *credentials) addJSON(value any, isCredential bool) {
 		if isCredential {
 			c.add(value)
 		}
-		for _, match := range passwordInURL.FindAllStringSubmatch(value, -1) {
-			c.add(match[1])
-		}
+		c.addMatches(credentialInText, value)
 	case []any:
 		for _, item := range value {
 			c.addJSON(item, isCredential)
@@ -94,12 +98,21 @@ func (c *credentials) addJSON(value any, isCredential bool) {
 	}
 }
 
-// texts returns the strings to redact.
-func (c *credentials) texts(n *compare.Normalizer) (texts []string) {
+// addCall adds the credentials in a TCP call.
+func (c *credentials) addCall(message string) {
+	message = lineBreakOfRESP.ReplaceAllString(message, " ")
+	c.addMatches(credentialInText, message)
+	c.addMatches(credentialInCall, message)
+}
+
+func (c *credentials) addMatches(expression *regexp.Regexp, text string) {
+	for _, match := range expression.FindAllStringSubmatch(text, -1) {
+		c.add(match[1:]...)
+	}
+}
+
+func (c *credentials) list() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for value := range c.values {
-		texts = append(texts, printedForms(value, n)...)
-	}
-	return texts
+	return c.values.UnsortedList()
 }
