@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	plane = controlplane.Shared{Config: controlplane.Config{ExtraAPIServerArgs: []string{"--allow-privileged"}}}
+	plane controlplane.Shared
 
 	seeds = flag.Uint64("seeds", 2, "the number of runs for each group of fields of each resource")
 )
