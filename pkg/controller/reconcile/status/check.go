@@ -148,8 +148,8 @@ func hasOwnCheckFailing(conditions []metav1.Condition) bool {
 	return meta.FindStatusCondition(conditions, ConditionCheckFailing) != nil && statusfield.FailingCheck(conditions) == nil
 }
 
-// setFailedCheck applies the table of CheckFailed.
-func setFailedCheck(conditions *[]metav1.Condition, generation int64, s State) {
+// setFailedCheck applies the table of CheckFailed. It returns s with the text of the stored error.
+func setFailedCheck(conditions *[]metav1.Condition, generation int64, s State) State {
 	var ready metav1.Condition // has no status if it describes another generation
 	if stored := meta.FindStatusCondition(*conditions, ConditionReady); stored != nil && stored.ObservedGeneration == generation {
 		ready = *stored
@@ -191,6 +191,7 @@ func setFailedCheck(conditions *[]metav1.Condition, generation int64, s State) {
 		meta.SetStatusCondition(conditions, metav1.Condition{Type: ConditionReady, Status: metav1.ConditionUnknown,
 			ObservedGeneration: generation, Reason: check.Reason, Message: check.Message})
 	}
+	return s
 }
 
 // causeOf returns the text of the error that a CheckFailing condition holds.

@@ -116,6 +116,7 @@ func TestNewCauseReplacesTheMessageOnceTheOutageHasDoubled(t *testing.T) {
 func TestWritesInADayOfOutage(t *testing.T) {
 	objects := map[string]struct{ before, rest status.State }{
 		"Ready": {healthy, healthy}, "loses its pods": {healthy, noPod}, "not Ready": {noPod, healthy}, "unknown rest": {before: healthy},
+		"runs": {healthy, status.Running("Copying", "1 of 2")},
 	}
 	for name, test := range map[string]struct {
 		err       func(retry int) error
