@@ -188,3 +188,24 @@ func TestUnsafeWriteIsNotSent(t *testing.T) {
 		})
 	}
 }
+
+func TestObjectThatNeverReachedTheSystemGetsNoFinalizer(t *testing.T) {
+	d, client := newDisk(""), &diskClient{}
+	d.Finalizers, d.Status.Record = nil, external.Record{}
+	config := newConfig(client)
+	config.Search = func(context.Context, external.Tags) ([]external.Resource, error) {
+		return nil, status.CheckFailed(errDown, time.Hour)
+	}
+	tracker, err := external.NewTracker(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	available := status.Ready("Available", "")
+	for _, children := range []status.State{status.Progressing("RollingOut", ""), available, available} {
+		_, _, err := tracker.Find(t.Context(), d)
+		if client.isFinalized {
+			t.Fatalf("got a patch of the finalizers with the conditions %v, want none", d.Status.Conditions)
+		}
+		status.Set(&d.Status.Conditions, d.Generation, status.Combine(children, err))
+	}
+}

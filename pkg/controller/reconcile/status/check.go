@@ -23,8 +23,8 @@ import (
 //
 //	the State that was passed to Combine is not Ready    that State, with the error added
 //
-//	the object was not Ready when its checks began to    the same as without CheckFailed
-//	fail, or it has been edited since
+//	Ready is False or absent, or the object has been     the same as without CheckFailed
+//	edited
 //
 //	Ready is True, Combine was passed a Ready State,     Ready stays True
 //	and neither the limit has passed, nor does the
@@ -163,7 +163,6 @@ func setFailedCheck(conditions *[]metav1.Condition, generation int64, s State) S
 	}
 	wasReady := ready.Status == metav1.ConditionTrue
 	keepsReady := wasReady && s.check.keepsReady(check.LastTransitionTime.Time)
-	showedCause := ready.Message == causeOf(check)
 
 	// If the status is written anyway, the latest error costs nothing.
 	if ready.Status == "" || (wasReady && !keepsReady) || isMessageDue(check) {
@@ -177,17 +176,13 @@ func setFailedCheck(conditions *[]metav1.Condition, generation int64, s State) S
 	switch {
 	case rest != "", ready.Status == "", !wasReady && !wasFailing:
 		setReadiness(conditions, generation, s, State{})
-	case showedCause && !wasReady:
+	case ready.Status == metav1.ConditionFalse:
 		// The reason changes only together with the message. Otherwise errors that alternate
 		// between two reasons would each cause a write.
 		if ready.Message != s.message {
 			setReadiness(conditions, generation, s, State{})
 		}
 	case !keepsReady:
-		if ready.Status == metav1.ConditionFalse {
-			// Everything else has recovered, so reset the conditions that described it.
-			setReadiness(conditions, generation, Waiting(check.Reason, ""), State{})
-		}
 		meta.SetStatusCondition(conditions, metav1.Condition{Type: ConditionReady, Status: metav1.ConditionUnknown,
 			ObservedGeneration: generation, Reason: check.Reason, Message: check.Message})
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -75,9 +76,9 @@ func TestFailedCheckKeepsReadyOnlyIfTheRestIsReady(t *testing.T) {
 			// The rest recovers during the outage. Only a successful check may make the object Ready again.
 			for range 2 {
 				s.report(t, status.Combine(healthy, check))
-				if s.statusOf("Ready") != "Unknown" || s.statusOf("Progressing") != "False" || s.statusOf("Degraded") != "False" ||
+				if ready := s.condition("Ready"); ready.Status != "False" || ready.Message != "503" || s.statusOf("Degraded") != "False" ||
 					s.statusOf("DependenciesReady") != "True" {
-					t.Errorf("after %s: got %q, want Ready=Unknown, and no trace of that State", rest, describe(s.app.Status.Conditions))
+					t.Errorf("after %s: got %q, want Ready=False, the error, and no trace of that State", rest, describe(s.app.Status.Conditions))
 				}
 			}
 		}
@@ -141,5 +142,41 @@ func TestWritesInADayOfOutage(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// Each change of the children may cost one more write.
+func TestRandomOutagesWithFlappingChildren(t *testing.T) {
+	rests := []status.State{
+		healthy, healthy, noPod, status.Degraded("Paused", ""), status.Running("Copying", "1 of 2"), status.DependenciesNotFound("NotFound", "x"),
+	}
+	for seed := range uint64(40) {
+		synctest.Test(t, func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			rest, texts, maxWrites := rests[random.IntN(len(rests))], 1, 3
+			if seed%2 == 0 {
+				texts, maxWrites = 1000, 15
+			}
+			s, start, wasAlwaysReady := newStoredApp(rest), time.Now(), rest == healthy
+			for ; time.Since(start) < 24*time.Hour; time.Sleep(time.Second + time.Duration(random.Int64N(1+int64(time.Since(start)/5)))) {
+				if next := rests[random.IntN(len(rests))]; next != rest && random.IntN(20) == 0 {
+					rest, wasAlwaysReady = next, false
+					maxWrites++
+				}
+				s.report(t, status.Combine(rest, status.CheckFailed(fmt.Errorf("request %d", random.IntN(texts)), checkLimit)))
+				want := metav1.ConditionFalse
+				if wasAlwaysReady && time.Since(start) < checkLimit {
+					want = metav1.ConditionTrue
+				} else if wasAlwaysReady {
+					want = metav1.ConditionUnknown
+				}
+				if s.statusOf("Ready") != want {
+					t.Fatalf("seed %d, after %s: got %q, want Ready=%s", seed, time.Since(start), describe(s.app.Status.Conditions), want)
+				}
+			}
+			if s.report(t, healthy); s.writes > maxWrites {
+				t.Errorf("seed %d: got %d writes, want at most %d", seed, s.writes, maxWrites)
+			}
+		})
 	}
 }
