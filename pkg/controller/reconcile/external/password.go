@@ -26,7 +26,8 @@ type Password struct {
 	// Version comes from the object's spec. Any change of it causes one rotation.
 	Version string
 	// Works logs in with a password. It returns false only if the system has rejected the password,
-	// and an error if the system could not tell.
+	// and an error if the system could not tell. During a rotation, status.CheckFailed has no
+	// effect on that error.
 	Works func(ctx context.Context, password string) (bool, error)
 	// Set changes the password, with the controller's own credentials.
 	Set func(ctx context.Context, password string) error
@@ -84,14 +85,26 @@ func (p Password) isCurrent(ctx context.Context, secret *corev1.Secret) (bool, e
 // activate makes the system accept password. It tries a login first, so that the old password stays
 // in force while no login can confirm the new one.
 func (p Password) activate(ctx context.Context, password string) error {
-	if works, err := p.Works(ctx, password); works || err != nil {
+	if works, err := p.tryNext(ctx, password); works || err != nil {
 		return err
 	}
 	if err := p.Set(ctx, password); err != nil {
 		return err
 	}
-	if works, err := p.Works(ctx, password); works || err != nil {
+	if works, err := p.tryNext(ctx, password); works || err != nil {
 		return err
 	}
 	return errors.New("the system does not accept the new password yet")
+}
+
+var errUnconfirmed = errors.New("the new password is not confirmed")
+
+// tryNext logs in with a password that is not published yet. The published one might be missing or
+// rejected, so a failed check must not keep the object Ready. A second wrapped error prevents that.
+func (p Password) tryNext(ctx context.Context, password string) (bool, error) {
+	works, err := p.Works(ctx, password)
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", errUnconfirmed, err)
+	}
+	return works, nil
 }

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/external"
+	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
 )
 
 var errDown = errors.New("the connection was refused")
@@ -52,7 +55,7 @@ func (a *account) ensure(t *testing.T, version string) error {
 		Version: version,
 		Works: func(_ context.Context, password string) (works bool, _ error) {
 			err := a.call(func() { works = password == a.password })
-			return works && err == nil, err
+			return works && err == nil, status.CheckFailed(err, time.Hour)
 		},
 		Set: func(_ context.Context, password string) error {
 			return a.call(func() {
@@ -124,6 +127,33 @@ func TestPasswordThatDoesNotWorkIsNotPublished(t *testing.T) {
 		if err == nil || a.published() != "" || len(tried) != 1 {
 			t.Fatalf("got the error %v, the Secret %q and the passwords %v, want an error and one unpublished password",
 				err, a.secret.Data, tried)
+		}
+	}
+}
+
+func TestFailedLoginKeepsReadyOnlyOutsideARotation(t *testing.T) {
+	for name, test := range map[string]struct {
+		change    func(*account)
+		failsFrom int
+		wantReady bool
+	}{
+		"nothing has changed":        {func(*account) {}, 2, true},
+		"the password is rejected":   {func(a *account) { a.password = "other" }, 4, false},
+		"the next password is set":   {func(a *account) { a.password = "other" }, 6, false},
+		"the Secret has no password": {func(a *account) { a.secret.Data = nil }, 3, false},
+	} {
+		a, ready := &account{}, status.Ready("Available", "the password works")
+		var conditions []metav1.Condition
+		a.expectWorking(t, "", 1)
+		status.Set(&conditions, 1, ready)
+		test.change(a)
+		a.calls, a.failsFrom = 0, test.failsFrom
+
+		err := a.ensure(t, "")
+
+		status.Set(&conditions, 1, status.Combine(ready, err))
+		if got := meta.IsStatusConditionTrue(conditions, status.ConditionReady); got != test.wantReady || !errors.Is(err, errDown) {
+			t.Errorf("%s: got Ready=%t and the error %v, want %t and the error of the login", name, got, err, test.wantReady)
 		}
 	}
 }
