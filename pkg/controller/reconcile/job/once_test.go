@@ -12,6 +12,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/job"
@@ -102,9 +103,12 @@ func TestStatesOfAJob(t *testing.T) {
 }
 
 func TestStaleOwnerStartsNothing(t *testing.T) {
-	edited, replaced := newDump("", none), newDump("", none)
-	edited.ResourceVersion, replaced.UID = "2", "2"
-	for name, live := range map[string][]*Dump{"deleted": nil, "edited": {edited}, "replaced": {replaced}} {
+	edited, replaced, moved, paused := newDump("", none), newDump("", none), newDump("", none), newDump("", none)
+	edited.Generation, replaced.UID = 2, "2"
+	moved.Labels, paused.Annotations = map[string]string{"shard": "b"}, map[string]string{apis.PausedAnnotation: "true"}
+	for name, live := range map[string][]*Dump{
+		"deleted": nil, "edited": {edited}, "replaced": {replaced}, "moved": {moved}, "paused": {paused}, "finished": {newDump("", succeeded)},
+	} {
 		f := newFixture(t, options, live...)
 
 		owner, _, err := f.run(newDump("", none), &batchv1.Job{})
@@ -112,6 +116,18 @@ func TestStaleOwnerStartsNothing(t *testing.T) {
 		if owner == nil || !errors.Is(err, child.ErrOwnerStale) || len(f.kube.Actions()) > 0 {
 			t.Errorf("%s: got %v, the error %v and the requests %q, want the owner and only ErrOwnerStale", name, owner, err, f.requests())
 		}
+	}
+}
+
+func TestBusyOwnerStartsItsJob(t *testing.T) {
+	live := newDump("", none)
+	live.ResourceVersion, live.Annotations = "2", map[string]string{"example.com/heartbeat": "2"}
+	f := newFixture(t, options, live)
+
+	_, _, err := f.run(newDump("", none), &batchv1.Job{})
+
+	if !slices.Contains(f.requests(), "create jobs") {
+		t.Errorf("got the requests %q and the error %v, want a Job", f.requests(), err)
 	}
 }
 

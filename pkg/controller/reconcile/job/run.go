@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -14,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/steadwatch/steadwatch/pkg/apis"
 	"github.com/steadwatch/steadwatch/pkg/controller"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/child"
 	"github.com/steadwatch/steadwatch/pkg/controller/reconcile/status"
@@ -114,8 +116,9 @@ func (r *Once[O]) checkArguments(owner O, desired *batchv1.Job, key cache.Object
 	return nil
 }
 
-// confirm reads owner from the API server. It returns ErrOwnerStale if the cached owner is out of
-// date, because that owner might lack the record of a Job that is already gone.
+// confirm reads owner from the API server, because the cached owner might lack the record of a Job
+// that is already gone. It returns ErrOwnerStale if the owner no longer wants the same Job from
+// this shard. It ignores other changes, or a busy owner would never get its Job.
 func (r *Once[O]) confirm(ctx context.Context, owner O) (none O, _ error) {
 	live, err := r.ownerClient(owner.GetNamespace()).Get(ctx, owner.GetName(), metav1.GetOptions{})
 	switch {
@@ -123,7 +126,8 @@ func (r *Once[O]) confirm(ctx context.Context, owner O) (none O, _ error) {
 		return none, fmt.Errorf("%w: it was deleted", child.ErrOwnerStale)
 	case err != nil:
 		return none, fmt.Errorf("check whether the Job has started: %w", err)
-	case live.GetResourceVersion() != owner.GetResourceVersion(), !r.awaits(live, r.options.jobName(owner)):
+	case live.GetGeneration() != owner.GetGeneration(), !maps.Equal(live.GetLabels(), owner.GetLabels()),
+		apis.IsPaused(live) != apis.IsPaused(owner), !r.awaits(live, r.options.jobName(owner)):
 		return none, fmt.Errorf("%w: it has changed", child.ErrOwnerStale)
 	}
 	return live, nil
