@@ -87,6 +87,20 @@ func TestTenantIsReleasedOnlyIfItHasNoAccount(t *testing.T) {
 	}
 }
 
+func TestTenantOfAnEarlierReleaseRegainsItsFinalizerDuringAnOutage(t *testing.T) {
+	for _, ready := range []metav1.ConditionStatus{metav1.ConditionTrue, metav1.ConditionUnknown} {
+		f := newTenantFixture(t, nil, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+
+		tenant := f.editTenant(func(tenant *api.Tenant) {
+			tenant.Status.Conditions = []metav1.Condition{{Type: "Ready", Status: ready, Reason: "Provisioned"}}
+		})
+
+		if len(tenant.Finalizers) != 1 {
+			t.Errorf("Ready=%s: got the finalizers %q, want one", ready, tenant.Finalizers)
+		}
+	}
+}
+
 func TestTenantsAreUnknownSoonAfterTheLimitIfBillingHangs(t *testing.T) {
 	const tenants, poll, limit = 1000, 5 * time.Minute, 15 * time.Minute
 	synctest.Test(t, func(t *testing.T) {
