@@ -107,7 +107,8 @@ func TestStaleOwnerStartsNothing(t *testing.T) {
 	edited.Generation, replaced.UID = 2, "2"
 	moved.Labels, paused.Annotations = map[string]string{"shard": "b"}, map[string]string{apis.PausedAnnotation: "true"}
 	for name, live := range map[string][]*Dump{
-		"deleted": nil, "edited": {edited}, "replaced": {replaced}, "moved": {moved}, "paused": {paused}, "finished": {newDump("", succeeded)},
+		"deleted": nil, "edited": {edited}, "replaced": {replaced}, "moved": {moved}, "paused": {paused},
+		"finished": {newDump("", succeeded)},
 	} {
 		f := newFixture(t, options, live...)
 

@@ -76,8 +76,8 @@ func TestFailedCheckKeepsReadyOnlyIfTheRestIsReady(t *testing.T) {
 			// The rest recovers during the outage. Only a successful check may make the object Ready again.
 			for range 2 {
 				s.report(t, status.Combine(healthy, check))
-				if ready := s.condition("Ready"); ready.Status != "False" || ready.Message != "503" || s.statusOf("Degraded") != "False" ||
-					s.statusOf("DependenciesReady") != "True" {
+				if ready := s.condition("Ready"); ready.Status != "False" || ready.Message != "503" ||
+					s.statusOf("Degraded") != "False" || s.statusOf("DependenciesReady") != "True" {
 					t.Errorf("after %s: got %q, want Ready=False, the error, and no trace of that State", rest, describe(s.app.Status.Conditions))
 				}
 			}
@@ -148,7 +148,8 @@ func TestWritesInADayOfOutage(t *testing.T) {
 // Each change of the children may cost one more write.
 func TestRandomOutagesWithFlappingChildren(t *testing.T) {
 	rests := []status.State{
-		healthy, healthy, noPod, status.Degraded("Paused", ""), status.Running("Copying", "1 of 2"), status.DependenciesNotFound("NotFound", "x"),
+		healthy, healthy, noPod, status.Degraded("Paused", ""), status.Running("Copying", "1 of 2"),
+		status.DependenciesNotFound("NotFound", "x"),
 	}
 	for seed := range uint64(40) {
 		synctest.Test(t, func(t *testing.T) {
