@@ -32,17 +32,22 @@ func add(p project, dir string) error {
 	isNewGroup := !slices.ContainsFunc(existing.apis, func(api apiPackage) bool { return api.group == p.Group })
 	for name, content := range rendered {
 		switch {
-		case name == apiDirectory+"/"+p.Singular()+"_types.go", name == systemTest, name == "manifests/samples/"+p.Singular()+".yaml",
-			path.Dir(name) == controllerDirectory, path.Dir(name) == apiDirectory && isNewGroup:
+		case name == apiDirectory+"/"+p.Singular()+"_types.go", name == "manifests/samples/"+p.Singular()+".yaml",
+			path.Dir(name) == apiDirectory && isNewGroup:
+			a.created[name] = content
+		case !p.NoController && (name == systemTest || path.Dir(name) == controllerDirectory):
 			a.created[name] = content
 		}
 	}
 	if err := existing.checkNames(p, a.created); err != nil {
 		return err
 	}
-	// The package of the controller must be new, even if the names of its files are free.
-	others, _ := fs.Glob(os.DirFS(dir), controllerDirectory+"/*.go")
-	names := slices.AppendSeq(others, maps.Keys(a.created))
+	names := slices.Collect(maps.Keys(a.created))
+	if !p.NoController {
+		// The package of the controller must be new, even if the names of its files are free.
+		others, _ := fs.Glob(os.DirFS(dir), controllerDirectory+"/*.go")
+		names = append(names, others...)
+	}
 	if conflicts := findConflicts(dir, names); len(conflicts) > 0 {
 		return fmt.Errorf("-kind: the files of %s would collide with %s: move these files away, or choose another kind",
 			p.Kind, strings.Join(conflicts, ", "))
@@ -51,13 +56,15 @@ func add(p project, dir string) error {
 	if !isNewGroup {
 		a.registerTypes(apiDirectory + "/register.go")
 	}
-	a.registerController(programDirectory + "/main.go")
 	a.extendList("manifests/base/user-roles.yaml", p.Name+"-view", "rules")
 	a.extendList("manifests/base/user-roles.yaml", p.Name+"-edit", "rules")
-	a.extendSweep("sweep.yaml")
-	if !existing.hasTestHelpers(rendered[programDirectory+"/main_test.go"]) {
-		a.advise(systemTest, "Create it with these lines, and adapt the calls of start and must", string(a.created[systemTest]))
-		delete(a.created, systemTest)
+	if !p.NoController {
+		a.registerController(programDirectory + "/main.go")
+		a.extendSweep("sweep.yaml")
+		if !existing.hasTestHelpers(rendered[programDirectory+"/main_test.go"]) {
+			a.advise(systemTest, "Create it with these lines, and adapt the calls of start and must", string(a.created[systemTest]))
+			delete(a.created, systemTest)
+		}
 	}
 	if err := writeAll(dir, a.created, a.edited); err != nil {
 		return err

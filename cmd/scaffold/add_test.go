@@ -58,6 +58,23 @@ func TestAddedKindHasTheFilesOfAFirstKind(t *testing.T) {
 	wantMatches(t, dir, sweepFile, `clusterWide: (\w+)`, "true")
 }
 
+// A status that nobody writes would make Helm and Flux wait forever.
+func TestKindWithoutAControllerHasOnlyTypesAndASample(t *testing.T) {
+	dir := newProject(t, shop)
+	before := readTree(t, dir)
+
+	must(t, runAdd([]string{"-kind", "Connection", "-controller=false", dir}))
+
+	const types, sample = "pkg/apis/shop/v1alpha1/connection_types.go", "manifests/samples/connection.yaml"
+	changed := readTree(t, dir)
+	maps.DeleteFunc(changed, func(name, content string) bool { return before[name] == content })
+	if diff := cmp.Diff([]string{rolesFile, sample, types, registerFile}, slices.Sorted(maps.Keys(changed))); diff != "" {
+		t.Errorf("changed files (-want +got):\n%s", diff)
+	}
+	wantMatches(t, dir, types, `(?i)(status|json:"url"|resources=\w+)`, `resources=connections json:"url"`)
+	wantMatches(t, dir, sample, `spec:\n  (\w+)`, "url")
+}
+
 func TestAddGivesTheEditRoleItsFirstRule(t *testing.T) {
 	first := shop
 	first.ClusterScoped = true
