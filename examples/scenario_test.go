@@ -158,7 +158,7 @@ func TestClusterScopedOwner(t *testing.T) {
 	must(t, err)
 	_, err = c.EtcdPut(t.Context(), key, bytes.Replace(stored, []byte(`"pods":5`), []byte(`"pods":"many"`), 1))
 	must(t, err)
-	c.waitFor(tenantPath+"acme", "kubectl patch tenants.example.com acme.*Undecodable")
+	c.waitFor(tenantPath+"acme", "kubectl patch tenants.v1.example.com acme.*Undecodable")
 	c.delete(tenantPath + "acme")
 	c.waitFor(tenantPath+"acme", notFound)
 	if attempts := closeAttempts.Load(); attempts < 2 {

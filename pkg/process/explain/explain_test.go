@@ -175,7 +175,7 @@ func TestExplainGivesTheCommandThatFixesAnUndecodableObject(t *testing.T) {
 		checkDiagnosis(t, f.explainWeb(t), diagnosis{
 			Verdict: blocked, Stage: atCache,
 			Why: `/spec/drainTimeout is "1d": time: unknown unit "d" in duration "1d"`,
-			Do: "kubectl patch webapps.platform.tejo.dev web --namespace=prod --type=json " +
+			Do: "kubectl patch webapps.v1alpha1.platform.tejo.dev web --namespace=prod --type=json " +
 				`-p '[{"op":"replace","path":"/spec/drainTimeout","value":"<value>"}]'`,
 		})
 	})

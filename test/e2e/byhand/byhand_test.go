@@ -53,7 +53,7 @@ func TestExampleSurvivesFaults(t *testing.T) {
 	proxy.Add(faultproxy.Rule{URL: "/foos", WholeConnection: true, Freeze: true})
 	storeFoo(f, "early", "3")
 	waitForReplicas(f, "early", 3)
-	f.Check("the log", e2e.Contains(leader.Log(), "Reopening a silent watch", "kubectl patch foos.example.com late"))
+	f.Check("the log", e2e.Contains(leader.Log(), "Reopening a silent watch", "kubectl patch foos.v1.example.com late"))
 
 	t.Log("No watch delivers.")
 	f.WaitForProbe(leaderURL + "/healthz")

@@ -51,7 +51,7 @@ func TestSituations(t *testing.T) {
 			arrange: func(f *e2e.Fixture) { f.CreateApp(); f.CorruptApp("1") },
 			want: []string{
 				`blocked: /spec/drainTimeout is "1": `,
-				`→ kubectl patch webapps.platform.tejo.dev web --namespace=$ns --type=json -p '`,
+				`→ kubectl patch webapps.v1alpha1.platform.tejo.dev web --namespace=$ns --type=json -p '`,
 				`'`,
 			},
 		},

@@ -68,7 +68,7 @@ func TestUndecodableObjectIsReported(t *testing.T) {
 			f.Errorf("the Event's object (-want +got):\n%s", diff)
 		}
 		got := fmt.Sprint(event.Type, " ", event.Reason, " ", event.Source.Component, ": ", event.Message)
-		parts := []string{`Warning Undecodable my-operator: /spec/replicas is "many"`, "To fix it: kubectl patch foos.example.com bad"}
+		parts := []string{`Warning Undecodable my-operator: /spec/replicas is "many"`, "To fix it: kubectl patch foos.v1.example.com bad"}
 		for _, want := range parts {
 			if !strings.Contains(got, want) {
 				f.Errorf("got the Event %q, want it to contain %q", got, want)
