@@ -6,7 +6,7 @@ var layers = [][]string{
 	{"apis", "generated", "internal"},
 	{"informer"},
 	{"informer/shared", "informer/adapter", "informer/informermetrics"},
-	{"canary"},
+	{"canary", "conversion"},
 	{"controller"},
 	{"controller/reconcile"},
 	{"controller/reconcile/external", "controller/reconcile/job"},
@@ -68,6 +68,11 @@ var rules = []rule{
 		importers: only("./pkg/informer", "./pkg/informer/internal/...", "./pkg/controller", "./pkg/canary", "./pkg/internal/..."),
 		forbidden: repository.except("./pkg/informer/internal/...", "./pkg/controller/internal/...", "./pkg/internal/..."),
 		reason:    "informer, controller and canary are each usable alone, so pass a function or a value instead",
+	},
+	{
+		importers: only("./pkg/conversion"),
+		forbidden: only("./...", "k8s.io/client-go/..."),
+		reason:    "the scaffold imports conversion and must compile quickly, so only package webhook sends requests",
 	},
 	{
 		importers: only("./pkg/informer/adapter/...", "./pkg/informer/shared/..."),
