@@ -78,6 +78,7 @@ func metricsInAlerts(t *testing.T) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
 		return slices.Contains([]string{
 			"steadwatch_shard_objects", "steadwatch_objects_not_ready", "steadwatch_objects_paused", "steadwatch_finished_objects_total",
+			"steadwatch_conversion_served",
 		}, name)
 	})
 }

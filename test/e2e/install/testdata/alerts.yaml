@@ -374,3 +374,24 @@ tests:
   alert_rule_test:
   - {alertname: SteadwatchObjectsNotReady, eval_time: 29m}
   - {alertname: SteadwatchObjectsFailing, eval_time: 29m}
+
+- name: conversions that are served, untrusted, gone, unreachable, refused now and then, or not ours
+  interval: 1m
+  input_series:
+  - {series: 'steadwatch_conversion_served{instance="a", crd_name="served"}', values: 0x5 1x55}
+  - {series: 'steadwatch_conversion_served{instance="b", crd_name="served"}', values: 1x10 stale}
+  - {series: 'steadwatch_conversion_served{instance="a", crd_name="untrusted"}', values: 0x60}
+  - {series: 'steadwatch_conversion_served{instance="c", crd_name="gone"}', values: 1x10 stale}
+  - {series: 'steadwatch_conversion_served{instance="a", crd_name="unreachable"}', values: 1x60}
+  - {series: 'apiserver_crd_conversion_webhook_duration_seconds_count{crd_name="unreachable", succeeded="false"}', values: 0+9x60}
+  - {series: 'apiserver_crd_conversion_webhook_duration_seconds_count{crd_name="unreachable", succeeded="true"}', values: 7x60}
+  - {series: 'apiserver_crd_conversion_webhook_duration_seconds_count{crd_name="served", succeeded="false"}', values: 0+1x60}
+  - {series: 'apiserver_crd_conversion_webhook_duration_seconds_count{crd_name="served", succeeded="true"}', values: 0+9x60}
+  - {series: 'apiserver_crd_conversion_webhook_duration_seconds_count{crd_name="foreign", succeeded="false"}', values: 0+9x60}
+  promql_expr_test:
+  - expr: count by (crd_name) (count_over_time(ALERTS{alertname="SteadwatchConversionNotServed", alertstate="firing"}[1h]))
+    eval_time: 50m
+    exp_samples:
+    - {labels: '{crd_name="untrusted"}', value: 1}
+    - {labels: '{crd_name="gone"}', value: 1}
+    - {labels: '{crd_name="unreachable"}', value: 1}
