@@ -4,7 +4,7 @@
 //	make compare                                       # all parts
 //	make compare ARGS="-webapps 200 -rounds 1 job"     # flags, then the parts to run
 //
-// The parts are lifecycle, job, growth, informer, churn, shards, interfaces and plugin. In each round, every contender
+// The parts are lifecycle, job, growth, informer, churn, shards, conversion, interfaces and plugin. In each round, every contender
 // (an implementation that is measured) runs once as a new process. Each measurement is logged to stderr. Markdown
 // tables go to stdout. They show the median and the range over all rounds, for each figure and for
 // the ratio of Steadwatch to each other contender. docs/reference/performance.md explains the figures.
@@ -61,6 +61,7 @@ var (
 	churnFor    = flag.Duration("churn", 8*time.Minute, "churn: how long the Pods change")
 	churnFields = flag.Bool("fields", false, "churn: cache only a few fields of each Pod")
 	faults      = flag.String("faults", "none,check,late,later,narrow,slow,confirm,429", "churn: the faults, which all run at once")
+	listSizes   = flag.String("list-sizes", "1000,10000", "conversion: numbers of objects, in ascending order")
 	shardSize   = flag.Int("shard-size", 120, "shards: number of objects in each of the three shards")
 
 	interfaceRows = flag.String("rows", "", "interfaces: the groups of rows to measure, such as webapps,routes (default: all)")
@@ -78,6 +79,8 @@ func main() {
 		runFields(flag.Arg(1))
 	case "run-churn":
 		runChurn(flag.Arg(1), flag.Arg(2), must(strconv.ParseFloat(flag.Arg(3), 64)))
+	case "run-conversion":
+		runConversion(flag.Arg(1))
 	case "run-shard":
 		runShard(flag.Arg(1))
 	default:
@@ -93,17 +96,18 @@ func runParts(names []string) {
 		"growth":     compareGrowth,
 		"churn":      compareChurn,
 		"shards":     compareShards,
+		"conversion": compareConversion,
 		"interfaces": compareInterfaces,
 		"plugin":     comparePlugin,
 		"informer":   func() { compareInformers(); compareQuietPods(); compareFields() },
 	}
 	if len(names) == 0 {
-		names = []string{"lifecycle", "job", "growth", "informer", "churn", "shards", "interfaces", "plugin"}
+		names = []string{"lifecycle", "job", "growth", "informer", "churn", "shards", "conversion", "interfaces", "plugin"}
 	}
 	for _, name := range names {
 		if parts[name] == nil {
-			log.Fatalf("unknown part %q: want flags first, then lifecycle, job, growth, informer, churn, shards, interfaces or plugin",
-				name)
+			log.Fatalf("unknown part %q: want flags first, then lifecycle, job, growth, informer, churn, shards, conversion, "+
+				"interfaces or plugin", name)
 		}
 	}
 	describeServers()
