@@ -24,6 +24,7 @@ type activity struct {
 	latest   time.Time
 	inFlight int
 	seen     map[string]bool // method and path of each request since the last change
+	heldUp   time.Duration   // the sum of the discounts since the last change
 }
 
 // noteChange resets the idle time. It is called for every event that the controller might react to,
@@ -33,6 +34,7 @@ func (a *activity) noteChange() {
 	defer a.mu.Unlock()
 	a.latest = time.Now()
 	a.seen = map[string]bool{}
+	a.heldUp = 0
 }
 
 // noteRequest records the start of a request. The caller must call done when the request finishes.
@@ -53,10 +55,14 @@ func (a *activity) noteRequest(methodAndPath string) (done func()) {
 }
 
 // discount subtracts from the idle time a period for which the sweep has held up the controller.
+// It subtracts at most a.timeout between two changes. A controller that polls can be held up all
+// the time, and would otherwise never become idle.
 func (a *activity) discount(d time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.latest = a.latest.Add(min(d, time.Since(a.latest)))
+	d = min(d, time.Since(a.latest), a.timeout-a.heldUp)
+	a.heldUp += d
+	a.latest = a.latest.Add(d)
 }
 
 // isIdleFor reports whether no request is in flight and there has been no activity for at least d.
