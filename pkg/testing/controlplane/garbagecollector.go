@@ -57,7 +57,10 @@ func (c *ControlPlane) listCRDs(ctx context.Context) (sets.Set[types.UID], error
 	}
 	uids := sets.New[types.UID]()
 	for _, crd := range list.Items {
-		uids.Insert(crd.GetUID())
+		// The CRD of the previous probe can still be terminating, and must not cause another probe.
+		if crd.GetDeletionTimestamp() == nil {
+			uids.Insert(crd.GetUID())
+		}
 	}
 	return uids, nil
 }
