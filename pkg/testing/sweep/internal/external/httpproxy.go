@@ -141,14 +141,14 @@ func (p *proxy) keepBehindProxy(header http.Header, r *http.Request) {
 	for _, values := range header {
 		for i, value := range values {
 			location, err := url.Parse(value)
-			if err != nil || location.Port() != own.Port() {
+			if err != nil || !strings.HasPrefix(location.Scheme, "http") || location.Port() != own.Port() {
 				continue
 			}
 			isOwnHost := location.Host == own.Host || (IsLoopback(location.Hostname()) && IsLoopback(own.Hostname()))
-			path, isBelow := strings.CutPrefix(location.RequestURI(), own.EscapedPath())
-			if !isOwnHost || !isBelow {
+			if !isOwnHost || !strings.HasPrefix(location.EscapedPath()+"/", own.EscapedPath()+"/") {
 				continue
 			}
+			path := strings.TrimPrefix(location.RequestURI(), own.EscapedPath())
 			values[i] = "http://" + r.Host + path
 			if r.TLS != nil {
 				values[i] = "https://" + r.Host + path
