@@ -1,21 +1,23 @@
 package external
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
 	"sync"
+	"unicode"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 var (
 	credentialName = regexp.MustCompile(`(?i)auth|cookie|credential|hash$|passw|pwd|secret|session|signature|token|.key$|^(pass|sig)$`)
-	// credentialInText captures a password in a URL or in SQL, and the hash of a password.
-	credentialInText = regexp.MustCompile(
-		`(?i)://[^/:@\s]*:([^/@\s]+)@|(?:password|identified by)[ =]+e?'([^']+)'|\b([0-9a-f]{64})\b|(scram-sha-\d+\$\S+)`)
+	passwordInURL  = regexp.MustCompile(`://[^/:@\s]*:([^/@\s]+)@`)
+	// passwordInSQL captures a password in a statement, and the hash that PostgreSQL stores.
+	passwordInSQL = regexp.MustCompile(`(?i)(?:password|identified by)[ =]+e?'([^']+)'|(scram-sha-\d+\$\S+)`)
 	// credentialInCall captures a password in Valkey's AUTH and ACL commands, in PostgreSQL's
 	// login, and in an HTTP header.
 	credentialInCall = regexp.MustCompile(
@@ -86,7 +88,7 @@ func (c *credentials) addJSON(value any, isCredential bool) {
 		if isCredential {
 			c.add(value)
 		}
-		c.addMatches(credentialInText, value)
+		c.addText(value)
 	case []any:
 		for _, item := range value {
 			c.addJSON(item, isCredential)
@@ -101,8 +103,24 @@ func (c *credentials) addJSON(value any, isCredential bool) {
 // addCall adds the credentials in a TCP call.
 func (c *credentials) addCall(message string) {
 	message = lineBreakOfRESP.ReplaceAllString(message, " ")
-	c.addMatches(credentialInText, message)
+	c.addText(message)
 	c.addMatches(credentialInCall, message)
+}
+
+// addText adds the passwords in URLs and in SQL, and the words that look like a SHA-256. It must
+// be fast, because text can have many megabytes and the controller waits for it.
+func (c *credentials) addText(text string) {
+	c.addMatches(passwordInURL, text)
+	// An expression without a literal prefix is slow, so look for its keywords first.
+	lower := strings.ToLower(text)
+	if strings.Contains(lower, "password") || strings.Contains(lower, "identified by") || strings.Contains(lower, "scram-sha-") {
+		c.addMatches(passwordInSQL, text)
+	}
+	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }) {
+		if len(word) == 2*sha256.Size {
+			c.add(word)
+		}
+	}
 }
 
 func (c *credentials) addMatches(expression *regexp.Regexp, text string) {

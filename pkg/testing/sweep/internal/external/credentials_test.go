@@ -21,12 +21,13 @@ func TestCredentialsAreRecognized(t *testing.T) {
 		"*3\r\n$4\r\nauth\r\n$2\r\nme\r\n$7\r\nin-auth\r\n*1\r\n$4\r\nPING\r\n", "AUTH in-inline\r\n",
 		"*4\r\n$3\r\nACL\r\n$7\r\nSETUSER\r\n$4\r\nshop\r\n$7\r\n>in-acl\r\n", "user shop on #" + digest,
 		"Q\x00\x00\x00Ccreate role shop password 'in SQL'\x00", "p\x00\x00\x00\x0din-login\x00",
+		"ALTER USER shop IDENTIFIED BY 'in MySQL'", "shop SCRAM-SHA-256$4096:in-verifier",
 	} {
 		c.addCall(text)
 	}
 
 	for _, text := range []string{
-		"in-auth", "in-inline", "in-acl", digest, "in SQL", "in-login",
+		"in-auth", "in-inline", "in-acl", digest, "in SQL", "in-login", "in MySQL", "SCRAM-SHA-256$4096:in-verifier",
 		"in a+query", "in+a%2Bquery", "bWU6aW4tYmFzaWM=", "in-basic", "in-cookie", "in-new-cookie",
 		"in-header", `in "JSON"`, "in-url", "in-form",
 	} {
@@ -38,5 +39,13 @@ func TestCredentialsAreRecognized(t *testing.T) {
 		if slices.Contains(c.list(), text) {
 			t.Errorf("got the credential %q, want it readable", text)
 		}
+	}
+}
+
+func BenchmarkCredentialsInALargeBody(b *testing.B) {
+	body := []byte(`{"archive": "` + strings.Repeat("eHl6MDEyMyBxcnM+", 1<<16) + `"}`)
+	b.SetBytes(int64(len(body)))
+	for b.Loop() {
+		new(credentials).addMessage(nil, body)
 	}
 }
