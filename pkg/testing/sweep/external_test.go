@@ -187,7 +187,7 @@ func TestInvalidExternal(t *testing.T) {
 		{sweep.External{URL: "tcp://" + fakeAddress, State: "/state"}, "stateCommand: with tcp"},
 		{sweep.External{URL: "tcp://127.0.0.1", StateCommand: []string{"true"}}, "url: want only a host and a port"},
 		{sweep.External{URL: "tcp://" + fakeAddress, StateCommand: []string{"true"}, Faults: allExternalFaults}, "faults: these"},
-		{sweep.External{StateCommand: []string{"true"}}, "url: concurrent runs would share one state"},
+		{sweep.External{StateCommand: []string{"true"}}, "stateCommand: concurrent runs would share one state"},
 		{sweep.External{URL: url, State: "/state", Hosts: []string{"a.invalid"}}, "hosts: set listen"},
 		{sweep.External{URL: url, State: "/state", Listen: proxyAddress, Hosts: []string{"https://a.invalid"}}, "hosts[0]: want a name"},
 	} {
