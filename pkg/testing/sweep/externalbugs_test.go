@@ -60,7 +60,7 @@ var correctOperators = map[string]newScenario{
 	"final snapshot":  of(operator{api: restAPI, key: "name", habit: "final snapshot"}),
 	"orphaning":       of(operator{api: restAPI, key: "name"}, orphaning, ignoring(shopIsLeft)),
 	"tombstone":       of(operator{api: tombstoneAPI, key: "name"}, ignoring(shopIsLeft)),
-	"retention":       of(operator{api: restAPI, key: "name", habit: "retention"}, ignoring(shopIsLeft)),
+	"retention":       of(operator{api: restAPI, key: "name", habit: "retention"}, ignoring("external.*/* (leftover)")),
 	"lasting network": of(operator{api: restAPI, key: "name", habit: "lasting network"}, withSetup, ignoring(networkIsLeft)),
 	"shared network": func(*testing.T) sweep.Scenario {
 		s := operator{api: restAPI, key: "name", habit: "shared network"}.scenario("shop", "blog")
@@ -104,6 +104,10 @@ func TestOperatorsWithOneBug(t *testing.T) {
 		"no finalizer, and no name":  {of(operator{api: restAPI, bug: "no finalizer"}, withSetup), "", leak(networkIsLeft)},
 		"cleanup only after a crash": {of(operator{api: restAPI, key: "name", bug: "cleanup only after a crash"}), "", leak(shopIsLeft)},
 		"tombstone without ignore":   {of(operator{api: tombstoneAPI, key: "name"}), "", leak(shopIsLeft)},
+		"leak beside an accepted item without a name": {
+			of(operator{api: restAPI, key: "name", habit: "lasting network", bug: "no finalizer"}, withSetup, ignoring(networkIsLeft)),
+			"step2-restart", append(leak(shopIsLeft), `"`+networkIsLeft+`" (1)`),
+		},
 		"duplicate of a retained item": {
 			of(operator{api: restAPI, habit: "retention"}, withSetup, ignoring(networkIsLeft)), "step2-lost-after-create-external",
 			[]string{"is duplicated: 2 exist", `"` + networkIsLeft + `" (1)`},

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // IgnoreList holds the parsed entries of a scenario's ignore list.
@@ -54,6 +56,26 @@ func (l IgnoreList) IgnoresChange(object string, paths []string) bool {
 		return l.Matches(Field{Object: object})
 	}
 	return !slices.ContainsFunc(paths, func(path string) bool { return !l.Matches(Field{object, path}) })
+}
+
+// FilterLeftovers is like Filter, but an entry that spells out one of the leaks accepts no other.
+// The entry for an item named * would otherwise hide the leaks of all named items in its list.
+func (l IgnoreList) FilterLeftovers(leaks []Finding) (kept []Finding, ignored []Field) {
+	exact := sets.New[string]()
+	for _, leak := range leaks {
+		exact.Insert(leak.Field.String())
+	}
+	for _, leak := range leaks {
+		accepts := func(e IgnoreEntry) bool {
+			return e.Text == leak.Field.String() || (!exact.Has(e.Text) && e.Matches(leak.Field))
+		}
+		if slices.ContainsFunc(l, accepts) {
+			ignored = append(ignored, leak.Field)
+		} else {
+			kept = append(kept, leak)
+		}
+	}
+	return kept, ignored
 }
 
 // Filter applies the ignore list to findings. kept holds the findings that match no entry, and
