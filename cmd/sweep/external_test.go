@@ -20,7 +20,7 @@ func TestExternalRecipesOfTheGuide(t *testing.T) {
 		want                           []string
 	}{
 		"a creation is repeated if its response is lost": {
-			fake, "external", "", "(lost-after|failed)-(create|delete)-external",
+			fake, "external", "", "lost-after-.*external|failed-(create|delete)-external",
 			[]string{"external.databases/a: is duplicated: 2 exist, expected 1 (db-1, db-2)", "Passed: 1"},
 		},
 		"nothing is ever deleted": {

@@ -113,7 +113,10 @@ func TestOperatorsWithOneBug(t *testing.T) {
 			[]string{"is duplicated: 2 exist", `"` + networkIsLeft + `" (1)`},
 		},
 		"asynchronous duplicate": {of(operator{api: asyncAPI}), "step1-crash-after-external-POST", duplicate},
-		"redirected duplicate":   {of(operator{api: redirectingAPI}), "step1-crash-after-external-POST", duplicate},
+		"asynchronous duplicate, with the guide's first selection": {
+			of(operator{api: asyncAPI}), "lost-after-.*external|failed-(create|delete)-external", duplicate,
+		},
+		"redirected duplicate": {of(operator{api: redirectingAPI}), "step1-crash-after-external-POST", duplicate},
 		"finalizer stays after a 404": {
 			of(operator{api: restAPI, key: "name", bug: "404 of a deletion is an error"}), "step2-lost-after-delete-external",
 			[]string{"ConfigMap/shop: exists", "rejected external DELETE (", "404 /databases/<ID of deleted external.databases/shop>"},
