@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/lru"
 )
 
 // maxRequestBytes is five times the size of the largest object that etcd accepts by default. The
@@ -65,9 +66,25 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	return io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequestBytes))
 }
 
+// recentMoves maps the paths of recent requests to their versionMoves, which nothing modifies.
+var recentMoves = lru.New(64)
+
+// movesOf returns the moves in the path of a request. A list sends one request for each object, so
+// it parses each path only once.
+func movesOf(webhookPath string) (versionMoves, error) {
+	if moves, isKnown := recentMoves.Get(webhookPath); isKnown {
+		return moves.(versionMoves), nil
+	}
+	moves, err := parseWebhookPath(webhookPath)
+	if err == nil && len(webhookPath) <= MaxPathBytes {
+		recentMoves.Add(webhookPath, moves)
+	}
+	return moves, err
+}
+
 // convertReview returns the response to a review that was sent to the given path.
 func convertReview(webhookPath string, body []byte) ([]byte, error) {
-	moves, err := parseWebhookPath(webhookPath)
+	moves, err := movesOf(webhookPath)
 	if err != nil {
 		return nil, err
 	}
