@@ -17,7 +17,8 @@ const AnnotationPrefix = "moves.steadwatch.tejo.dev/"
 
 // Configure checks that every object of a CustomResourceDefinition can be converted to each version
 // and back without a change. The error names each field that is lost, collides with another field,
-// or differs in its type, its default or its validation. If the CRD declares moves, Configure sets
+// or differs in its type, its default or its validation. It also names each JSONPath, such as the
+// path of a printer column, that has not followed a move. If the CRD declares moves, Configure sets
 // its spec.conversion to a webhook at port 443 of the given Service, without a caBundle.
 func Configure(crd *unstructured.Unstructured, service types.NamespacedName) error {
 	moves, err := checkedMoves(crd)
@@ -44,11 +45,12 @@ func Configure(crd *unstructured.Unstructured, service types.NamespacedName) err
 
 // checkedMoves returns the moves of a CRD, after it has compared each version with the original.
 func checkedMoves(crd *unstructured.Unstructured) (versionMoves, error) {
-	schemas := map[string]map[string]any{}
-	versions, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
-	for _, item := range versions {
+	versions, schemas := map[string]map[string]any{}, map[string]map[string]any{}
+	items, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
+	for _, item := range items {
 		version, _ := item.(map[string]any)
 		name, _ := version["name"].(string)
+		versions[name] = version
 		schemas[name], _, _ = unstructured.NestedMap(version, "schema", "openAPIV3Schema")
 	}
 	moves, err := declaredMoves(crd.GetAnnotations(), schemas)
@@ -64,6 +66,9 @@ func checkedMoves(crd *unstructured.Unstructured) (versionMoves, error) {
 	for _, name := range names {
 		pair := versionPair{original: names[original], version: name, moves: moves[name]}
 		errs = append(errs, pair.check(schemas[pair.original], schemas[name]))
+		if moves[name] != nil {
+			errs = append(errs, checkJSONPaths(versions[name], parseSchema(schemas[name], "")))
+		}
 	}
 	return moves, errors.Join(errs...)
 }

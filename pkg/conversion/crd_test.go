@@ -1,6 +1,7 @@
 package conversion
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -78,5 +79,35 @@ func TestConfigureNamesEachMistake(t *testing.T) {
 				t.Errorf("got IsConfigured = %v, want %v", got, want)
 			}
 		})
+	}
+}
+
+func TestConfigureNamesAPathThatHasNotFollowedAMove(t *testing.T) {
+	spec := func(name string) string {
+		return object(fmt.Sprintf("%s: {}, l: {items: %s}, m: {additionalProperties: {}}, u: %s",
+			name, object(name+": {}"), object("k: {}", keywordUnknownFields+": true")))
+	}
+	column := func(path string) string { return "additionalPrinterColumns: [{jsonPath: '" + path + "'}]" }
+	for setting, want := range map[string]string{
+		"subresources: {scale: {specReplicasPath: .spec.a}}": "v2 has no field .spec.a for its specReplicasPath",
+		"selectableFields: [{jsonPath: .spec.a}]":            "v2 has no field .spec.a for its selectableFields",
+		column(`.spec.l[?(@.b=="x")].a`):                     "for its additionalPrinterColumns",
+
+		"subresources: {scale: {specReplicasPath: .spec.b}}": "",
+		column(`.spec.l[?(@.b=="x")].b`):                     "",
+		column(".metadata.creationTimestamp"):                "",
+		column(`.spec.m.example\.com/key`):                   "",
+		column(".spec.u.unknown"):                            "",
+		column(".spec..b"):                                   "",
+	} {
+		crd, err := configure(t, "spec.a:spec.b,spec.l.*.a:spec.l.*.b", spec("a"), spec("b"))
+		v2 := crd.Object["spec"].(map[string]any)["versions"].([]any)[1].(map[string]any)
+		if err := errors.Join(err, yaml.Unmarshal([]byte(setting), &v2)); err != nil {
+			t.Fatal(err)
+		}
+		err = Configure(crd, types.NamespacedName{})
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: got the error %v, want %q", setting, err, want)
+		}
 	}
 }

@@ -23,6 +23,9 @@ const (
 // MaxHeaderBytes of the server must be larger.
 const MaxPathBytes = 32 << 10
 
+// commonFields are in every object, whether or not its schema lists them.
+var commonFields = []string{"apiVersion", "kind", "metadata"}
+
 // pathEncoding has no capital letters, because the API server allows none in the path.
 var pathEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
@@ -73,7 +76,7 @@ func (m move) validate() error {
 		switch {
 		case len(path) == 0 || slices.Contains(path, ""):
 			return fmt.Errorf("got the move %q, want OLD:NEW, such as spec.image:spec.container.image", m)
-		case slices.Contains([]string{"apiVersion", "kind", "metadata"}, path[0]):
+		case slices.Contains(commonFields, path[0]):
 			return fmt.Errorf("the move %s: %s is the same in all versions", m, path[0])
 		case path[0] == "status" && shared == 0:
 			return fmt.Errorf("the move %s: a field cannot enter or leave the status", m)

@@ -7,9 +7,10 @@ import (
 )
 
 const (
-	keywordDefault = "default"
-	keywordRules   = "x-kubernetes-validations"
-	keywordMapKeys = "x-kubernetes-list-map-keys"
+	keywordDefault       = "default"
+	keywordRules         = "x-kubernetes-validations"
+	keywordMapKeys       = "x-kubernetes-list-map-keys"
+	keywordUnknownFields = "x-kubernetes-preserve-unknown-fields"
 )
 
 // schema describes one field of a version.
@@ -92,7 +93,7 @@ func (s *schema) move(m move) (from, to []*schema, err error) {
 	}
 
 	for _, parent := range slices.Concat(from[shared:], to[shared:]) {
-		if parent.keywords["x-kubernetes-preserve-unknown-fields"] == true {
+		if parent.keywords[keywordUnknownFields] == true {
 			return nil, nil, fmt.Errorf("%s can collide with the unknown fields of %s", moved.path, parent.path)
 		}
 	}
