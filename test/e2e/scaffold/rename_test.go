@@ -101,6 +101,12 @@ func TestRenameAField(t *testing.T) {
 	}
 	poll.Eventually(t, "the first release", func() error { return e2e.Shell(t, dir, p.env+"kubectl apply -f manifests/samples").Run() })
 
+	kustomization := dir + "/manifests/base/kustomization.yaml"
+	const webhookOn, webhookOff = "\n- ../conversion", "\n# - ../conversion"
+	replaceInFile(t, kustomization, webhookOff, webhookOn)
+	wantFailure(t, dir, p.env+"make test", "No kind declares moves")
+	replaceInFile(t, kustomization, webhookOn, webhookOff)
+
 	followText(t, dir, p.env, steps[""])
 	checkRelocatedConversion(p)
 	const refusal = "no pod in shop-system serves the conversion of websites.shop.acme.io"
@@ -159,8 +165,9 @@ func TestRenameAField(t *testing.T) {
 	p.Check("what is left", e2e.Equal(p.run("kubectl get -k $OVERLAY --ignore-not-found -o name"), "namespace/shop-system\n"))
 	p.Must(webhook.Terminate())
 
-	replaceInFile(t, dir+"/manifests/base/kustomization.yaml", "\n- ../conversion", "\n")
+	replaceInFile(t, kustomization, webhookOn, webhookOff)
 	wantFailure(t, dir, p.env+"make test", "Enable the line with ../conversion")
+	wantFailure(t, dir, p.env+"rm -r pkg/apis/shop/v1alpha1; make test", "keep the version from which they start")
 }
 
 // checkRelocatedConversion checks that the CRD and the role follow a Service and a Secret that an overlay has renamed.
