@@ -24,7 +24,7 @@ patches:
 - target: {kind: Service}
   patch: |
     - {op: replace, path: /spec, value: {type: ExternalName, externalName: localhost}}
-- target: {kind: CustomResourceDefinition}
+- target: {kind: CustomResourceDefinition, name: websites.shop.acme.io}
   patch: |
     - {op: replace, path: /spec/conversion/webhook/clientConfig/service/port, value: %s}
 `
@@ -94,6 +94,8 @@ func TestRenameAField(t *testing.T) {
 	p.env = fmt.Sprintf("export GOWORK=off KUBECONFIG=%q PATH=$PWD/bin:%q:$PATH OVERLAY=bin/overlay\n",
 		p.ControlPlane.KubeconfigFile(), filepath.Dir(controlplane.Binary(t, "kubectl")))
 	p.Must(os.WriteFile(dir+"/bin/ko", []byte(fakeKo), 0o700))
+	// This kind gets a second version without moves. It must not get a webhook.
+	p.run(`go run -C ../steadwatch ./cmd/scaffold add -kind Connection -controller=false "$PWD"`)
 	const base = "resources: [../../manifests/base]"
 	p.run("mkdir bin/overlay; echo '" + base + "' >bin/overlay/kustomization.yaml; make deploy IMAGE=a; cp bin/install.yaml bin/first.yaml")
 	if first := e2e.ReadFile(t, dir+"/bin/first.yaml"); strings.Contains(first, "conversion") {
@@ -140,6 +142,7 @@ func TestRenameAField(t *testing.T) {
 	followText(t, dir, p.env, steps["Move the controller"])
 	p.run("go build -o bin/ ./cmd/controller")
 	controller := p.start("shop")
+	p.run("kubectl get connections.v2.shop.acme.io connection-sample --as=system:serviceaccount:shop-system:shop")
 	p.run("kubectl wait websites.v2.shop.acme.io website-sample --for=condition=Ready --timeout=3m")
 	p.Check("the Deployment", e2e.Contains(p.run("kubectl get deployment/website-sample -o yaml"), "shop.acme.io/v2", "image: nginx:1.28"))
 	p.Must(controller.Terminate())
