@@ -18,12 +18,14 @@ import (
 const conversionUsage = `usage: scaffold conversion NAMESPACE/SERVICE <CRDS
 
 Checks that the versions of each CRD convert without a loss, and prints the CRDs.
-Each CRD that declares moves is pointed at a webhook behind the Service. "make generate" runs this command.`
+Each CRD that declares moves is pointed at a webhook behind the Service. "make generate" runs this command.
+`
 
 func runConversion(args []string) error {
 	namespace, name, _ := strings.Cut(strings.Join(args, " "), "/")
 	if len(args) != 1 || namespace == "" || name == "" {
-		return errors.New(conversionUsage)
+		fmt.Fprint(os.Stderr, conversionUsage)
+		return errors.New("pass one argument, NAMESPACE/SERVICE")
 	}
 	return configureCRDs(os.Stdin, types.NamespacedName{Namespace: namespace, Name: name})
 }

@@ -78,7 +78,8 @@ func TestFailedCheckKeepsReadyOnlyIfTheRestIsReady(t *testing.T) {
 				s.report(t, status.Combine(healthy, check))
 				if ready := s.condition("Ready"); ready.Status != "False" || ready.Message != "503" ||
 					s.statusOf("Degraded") != "False" || s.statusOf("DependenciesReady") != "True" {
-					t.Errorf("after %s: got %q, want Ready=False, the error, and no trace of that State", rest, describe(s.app.Status.Conditions))
+					t.Errorf("after %s: got %q, want Ready=False, the error, and no trace of that State",
+						rest, describe(s.app.Status.Conditions))
 				}
 			}
 		}
