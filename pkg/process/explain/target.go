@@ -111,8 +111,9 @@ type objectVersion struct {
 // rememberLive caches live, which is a result of queryLive, for the current resourceVersion of o.
 func (t *addedTarget) rememberLive(key cache.ObjectName, o metav1.Object, live diagnosis) {
 	version := objectVersion{key, o.GetResourceVersion()}
-	// Healthy objects must not push the findings for other objects out of the cache.
-	if live.Stage == "" {
+	// Healthy objects must not push the findings for other objects out of the cache. A recent
+	// restart of a pod is a finding that has only advice.
+	if live.Stage == "" && live.Do == "" {
 		t.liveResults.Remove(version)
 		return
 	}
