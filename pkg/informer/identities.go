@@ -48,12 +48,14 @@ func (s *source) listIdentitiesUntil(ctx context.Context, expected int, isFinal 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	defer s.identitiesErr.Store(nil)
 	var filter logfilter.Filter
 	list, err := client.List(ctx, expected, decode, func(err error) {
 		if isFinal(err) {
 			cancel()
 			return
 		}
+		s.identitiesErr.Store(&err)
 		if ctx.Err() != nil || s.tracker.Snapshot().RequestErr != nil {
 			return // The tracker logs an outage that affects the Reflector too.
 		}

@@ -9,6 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/utils/ptr"
 )
 
 // SyncError returns nil if the given informers are ready to be used for reconciling objects in the
@@ -69,7 +70,8 @@ func (i *Informer) syncError() error {
 	if i.checker.IsConfirmed() {
 		return nil
 	}
-	cause := cmp.Or(i.source.tracker.Snapshot().RequestErr, i.source.client.Connection.Err())
+	listErr := ptr.Deref(i.source.identitiesErr.Load(), nil)
+	cause := cmp.Or(i.source.tracker.Snapshot().RequestErr, i.source.client.Connection.Err(), listErr)
 	if cause != nil && !i.source.tracker.MeansNotInstalled(cause) {
 		return fmt.Errorf("%w: %w", errUnconfirmed, cause)
 	}
