@@ -76,7 +76,7 @@ func TestAWholeNameNeverSelectsASimilarObject(t *testing.T) {
 		{"acme-test", "acme-test", "acme-test", ""},
 		{"acme-test", "quota", "acme-test", namesAPart},
 		{"shop/api-1", "api", "shop/api-1", namesAPart},
-		{"shop/api-1", "shop/", "shop/api-1", namesAPart},
+		{"shop/api-1", "shop/", "shop/api-1", ""},
 		{"shop/api-1", "quota shop/small", "shop/api-1", namesAPart},
 		{"shop/api-1", "", "shop/api-1", ""},
 	} {

@@ -33,7 +33,7 @@ type pipeline struct {
 }
 
 // naming says why the text of a filter is not the name of an object. It is "" if an object has that
-// name, or if there is no text.
+// name, or if the text has no name in it, as in "shop/".
 type naming string
 
 const (
@@ -121,7 +121,7 @@ func (l *objectList) search(f filter) *search {
 		result.matches[0] = best
 	}
 	switch {
-	case text == "", best != nil && exactness(best.Key, text, name) > 0:
+	case text == "", strings.HasSuffix(text, "/"), best != nil && exactness(best.Key, text, name) > 0:
 	case isWholeName(text, best):
 		result.best, result.naming = "", namesNothing
 	default:
