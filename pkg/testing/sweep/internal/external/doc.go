@@ -1,6 +1,6 @@
 // Package external lets one run of a sweep observe a system outside the cluster, and injects faults
 // into the controller's calls to that system. The system is a fake or a real server that belongs to
-// the run. Package compare compares the items of its state with those of other runs.
+// the run. Package compare compares the items of its state between runs.
 //
 //	system.go       follows the state, and records what has changed
 //	state.go        reads the state from a URL or from a command
