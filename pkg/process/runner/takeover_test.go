@@ -182,7 +182,8 @@ func TestUnconfirmedCacheHoldsUpOnlyItsKeysAndIsReported(t *testing.T) {
 						t.Errorf("%s: the canary has observed no write, want it not to wait for the caches", when)
 					}
 					explanation := r.Get("/debug/explain?kind=reader&key=prod/web").Body.String()
-					if want := "broken: the cache of configmaps is stale: not confirmed by a consistent read yet: "; !strings.Contains(explanation, want) {
+					const want = "broken: the cache of configmaps is stale: not confirmed by a consistent read yet: "
+					if !strings.Contains(explanation, want) {
 						t.Errorf("%s: got the explanation %q, want it to contain %q", when, explanation, want)
 					}
 				}
