@@ -58,8 +58,8 @@ func (c *valkeyConnection) pipeline(commands ...string) error {
 	return err
 }
 
-// send sends several pipelines on one connection. An error quotes the password, as that of a
-// careless client does.
+// send sends several pipelines on one connection. Like a careless client, it quotes the password
+// in its errors.
 func (p *valkeyPool) send(pipelines ...[]string) (err error) {
 	p.turn = 1 - p.turn
 	for range 2 {
