@@ -32,19 +32,14 @@ func runConversion(args []string) error {
 
 // configureCRDs prints nothing unless all CRDs pass the check.
 func configureCRDs(in io.Reader, service types.NamespacedName) error {
+	crds, err := readManifests(in)
+	if err != nil {
+		return err
+	}
 	var result strings.Builder
 	var problems []error
-	for decoder := utilyaml.NewYAMLToJSONDecoder(in); ; {
-		var crd unstructured.Unstructured
-		if err := decoder.Decode(&crd); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			return fmt.Errorf("read the CRDs: %w", err)
-		}
-		if len(crd.Object) == 0 {
-			continue
-		}
-		problems = append(problems, conversion.Configure(&crd, service))
+	for _, crd := range crds {
+		problems = append(problems, conversion.Configure(crd, service))
 		document, err := yaml.Marshal(crd.Object)
 		if err != nil {
 			return err
@@ -54,6 +49,48 @@ func configureCRDs(in io.Reader, service types.NamespacedName) error {
 	if err := errors.Join(problems...); err != nil {
 		return err
 	}
-	_, err := fmt.Fprint(stdout, result.String())
+	_, err = fmt.Fprint(stdout, result.String())
 	return err
+}
+
+const checkUpgradeUsage = `usage: scaffold check-upgrade MANIFESTS <INSTALLED_CRD
+
+Checks that applying a file renames no field of a version in which objects are stored. "make deploy" runs this command.
+`
+
+func runCheckUpgrade(args []string) error {
+	if len(args) != 1 {
+		fmt.Fprint(os.Stderr, checkUpgradeUsage)
+		return errors.New("pass one argument, MANIFESTS")
+	}
+	file, err := os.Open(args[0])
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	manifests, manifestsErr := readManifests(file)
+	installed, installedErr := readManifests(os.Stdin) // empty before the first release
+	problems := []error{manifestsErr, installedErr}
+	for _, crd := range installed {
+		for _, next := range manifests {
+			if next.GetKind() == crd.GetKind() && next.GetName() == crd.GetName() {
+				problems = append(problems, conversion.CheckUpgrade(crd, next))
+			}
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func readManifests(in io.Reader) (objects []*unstructured.Unstructured, _ error) {
+	for decoder := utilyaml.NewYAMLToJSONDecoder(in); ; {
+		var object unstructured.Unstructured
+		if err := decoder.Decode(&object); errors.Is(err, io.EOF) {
+			return objects, nil
+		} else if err != nil {
+			return nil, fmt.Errorf("read the manifests: %w", err)
+		}
+		if len(object.Object) > 0 {
+			objects = append(objects, &object)
+		}
+	}
 }

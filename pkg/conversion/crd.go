@@ -45,14 +45,7 @@ func Configure(crd *unstructured.Unstructured, service types.NamespacedName) err
 
 // checkedMoves returns the moves of a CRD, after it has compared each version with the original.
 func checkedMoves(crd *unstructured.Unstructured) (versionMoves, error) {
-	versions, schemas := map[string]map[string]any{}, map[string]map[string]any{}
-	items, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
-	for _, item := range items {
-		version, _ := item.(map[string]any)
-		name, _ := version["name"].(string)
-		versions[name] = version
-		schemas[name], _, _ = unstructured.NestedMap(version, "schema", "openAPIV3Schema")
-	}
+	versions, schemas := versionsOf(crd), schemasOf(crd)
 	moves, err := declaredMoves(crd.GetAnnotations(), schemas)
 	if err != nil {
 		return nil, err
@@ -71,6 +64,27 @@ func checkedMoves(crd *unstructured.Unstructured) (versionMoves, error) {
 		}
 	}
 	return moves, errors.Join(errs...)
+}
+
+// versionsOf returns the entries of a CRD's spec.versions, by name.
+func versionsOf(crd *unstructured.Unstructured) map[string]map[string]any {
+	versions := map[string]map[string]any{}
+	items, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
+	for _, item := range items {
+		version, _ := item.(map[string]any)
+		name, _ := version["name"].(string)
+		versions[name] = version
+	}
+	return versions
+}
+
+// schemasOf returns the OpenAPI schema of each version of a CRD.
+func schemasOf(crd *unstructured.Unstructured) map[string]map[string]any {
+	schemas := map[string]map[string]any{}
+	for name, version := range versionsOf(crd) {
+		schemas[name], _, _ = unstructured.NestedMap(version, "schema", "openAPIV3Schema")
+	}
+	return schemas
 }
 
 func declaredMoves(annotations map[string]string, schemas map[string]map[string]any) (versionMoves, error) {

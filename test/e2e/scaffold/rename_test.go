@@ -149,6 +149,8 @@ func TestRenameAField(t *testing.T) {
 
 	followText(t, dir, p.env, steps["Change the storage version"])
 	p.expectStored("v2", "containerImage")
+	p.run("sed 's/containerImage/otherImage/' bin/install.yaml >bin/renamed.yaml")
+	wantFailure(t, dir, p.env+"bash hack/apply.sh kubectl bin/renamed.yaml", "are stored in v2, and would lose a field")
 	followText(t, dir, p.env, steps["Retire a version"])
 	p.expectStored("v2", "containerImage")
 	p.run("kubectl apply --server-side -f manifests/samples")
