@@ -54,7 +54,12 @@ func (e jsonEncoding) toProtobuf(raw []byte, empty runtime.Object) ([]byte, erro
 // client-go's decoder for a type that json/v2 could decode differently.
 func unmarshalTyped(raw []byte, into any) error {
 	if !decodesAlike(reflect.TypeOf(into)) {
-		return clientgo.UnmarshalCaseSensitivePreserveInts(raw, into)
+		if err := clientgo.UnmarshalCaseSensitivePreserveInts(raw, into); err != nil {
+			// Keep only the message. An UnmarshalJSON method can return an error of json/v2, whose
+			// pointer is relative to that method's value, and so names a wrong field of the object.
+			return errors.New(err.Error())
+		}
+		return nil
 	}
 	err := json.Unmarshal(raw, into, clientGoOptions)
 	if err == nil {
