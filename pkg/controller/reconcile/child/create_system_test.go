@@ -1,6 +1,7 @@
 package child_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -75,6 +76,50 @@ func TestCreateRestoresOnlyTheLabelsThatItsSelectorNeeds(t *testing.T) {
 	stranger := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: f.owner.Namespace, Name: "other", UID: "other"}}
 	if _, err := set.Create(t.Context(), stranger, selectedChild()); !apierrors.IsAlreadyExists(err) || len(f.live().GetLabels()) > 0 {
 		t.Errorf("got the error %v and the labels %v, want AlreadyExists and none", err, f.live().GetLabels())
+	}
+}
+
+// newUnlabeledChild returns a Set, whose requests f records, and whose child has lost its labels.
+func newUnlabeledChild(t *testing.T) (*fixture, *child.Set[*corev1.ConfigMap]) {
+	f := newFixture(t, configMaps)
+	config := plane.ForTest(t).Config()
+	config.Wrap(f.recordRequests)
+	set := newSelectingSet(t, kubernetes.NewForConfigOrDie(config), nil)
+	_, err := set.Create(t.Context(), f.owner, selectedChild())
+	mustSucceed(t, err)
+	f.edit(removeField("/metadata/labels"))
+	f.requests = nil
+	return f, set
+}
+
+func TestCreateRestoresTheLabelsOfABusyChild(t *testing.T) {
+	t.Parallel()
+	f, set := newUnlabeledChild(t)
+	f.beforeRequest = func() { f.edit(setField("/data", fmt.Sprintf(`{requests: "%d"}`, len(f.requests)))) }
+
+	_, err := set.Create(t.Context(), f.owner, selectedChild())
+
+	if got := f.live().GetLabels(); err != nil || got["app"] != "shop" {
+		t.Errorf("got the error %v and the labels %v after the requests %q, want app=shop", err, got, f.requests)
+	}
+}
+
+func TestCreateDoesNotLabelAnObjectThatHasReplacedItsChild(t *testing.T) {
+	t.Parallel()
+	f, set := newUnlabeledChild(t)
+	f.beforeRequest = func() {
+		if len(f.requests) == 2 { // the POST and the GET
+			client := f.kube.CoreV1().ConfigMaps(f.owner.Namespace)
+			mustSucceed(t, client.Delete(t.Context(), "x", metav1.DeleteOptions{}))
+			_, err := client.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "x"}}, metav1.CreateOptions{})
+			mustSucceed(t, err)
+		}
+	}
+
+	_, err := set.Create(t.Context(), f.owner, selectedChild())
+
+	if got := f.live().GetLabels(); len(f.requests) != 3 || len(got) > 0 {
+		t.Errorf("got the error %v and the labels %v after the requests %q, want a PATCH without effect", err, got, f.requests)
 	}
 }
 
