@@ -3,6 +3,7 @@ package applicationroute
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -45,6 +46,12 @@ func trimToAcceptedListeners(o informer.Object) {
 		}
 	}
 	*set = trimmed
+}
+
+// changesListeners reports whether an update changes what trimToAcceptedListeners keeps of a spec.
+// The status of a ListenerSet counts its attached routes, so most updates change nothing.
+func changesListeners(before, after metav1.Object) bool {
+	return !reflect.DeepEqual(before.(*gatewayv1.ListenerSet).Spec, after.(*gatewayv1.ListenerSet).Spec)
 }
 
 // isRefused reports whether the gateway has refused the named listener of set. A listener without a

@@ -169,6 +169,10 @@ func TestListenerSetEnqueuesOnlyTheRoutesWhoseHostnamesItMatches(t *testing.T) {
 		expect("accepted", "web")
 		f.server.Put(t, "listenersets", acceptedListenerSet("*.shop.example.com"))
 		expect("changed to a wildcard", "sibling", "web")
+		attached := acceptedListenerSet("*.shop.example.com")
+		attached.Status.Listeners = []gatewayv1.ListenerEntryStatus{{Name: "own", AttachedRoutes: 1}}
+		f.server.Put(t, "listenersets", attached)
+		expect("a route has attached")
 		f.server.Delete("listenersets", "gateways", "other")
 		expect("deleted", "sibling", "web")
 	})
