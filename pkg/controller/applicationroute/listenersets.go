@@ -123,21 +123,28 @@ func coveringPatterns(hostnames []string) []string {
 	return slices.Compact(patterns)
 }
 
+// maxKeyLabels limits the keys that one hostname adds to the index byDependency. A tenant can write
+// a hostname with over 100 labels, and as many wildcards cover it.
+const maxKeyLabels = 6
+
+// patternKey returns the key in the index byDependency for the routes of gateway that pattern
+// covers. Long patterns that end in the same labels share a key.
+func patternKey(gateway cache.ObjectName, pattern string) string {
+	labels := strings.Split(pattern, ".")
+	return listenerKey(gateway, strings.Join(labels[max(0, len(labels)-maxKeyLabels):], "."))
+}
+
 // routesCoveredBy returns the routes from which the given ListenerSet can take a hostname. Each
-// route can have a ListenerSet, so enqueuing all routes of the Gateway would take quadratic time.
+// route can have a ListenerSet, so reading all routes of the Gateway would take quadratic time.
 func (c *Controller) routesCoveredBy(o metav1.Object) (keys []cache.ObjectName) {
 	set := o.(*gatewayv1.ListenerSet)
 	for _, l := range set.Spec.Listeners {
 		pattern := string(*l.Hostname)
-		indexKey := pattern
-		if strings.HasPrefix(pattern, "*") {
-			indexKey = parentOf(set).String()
-		}
 		isCovered := func(hostname string) bool { return covers(pattern, hostname) }
 		// ByIndex fails only if the index does not exist.
-		candidates, _ := cached.Unsorted(c.routes.GetIndexer()).ByIndex(byDependency, indexKey)
+		candidates, _ := cached.Unsorted(c.routes.GetIndexer()).ByIndex(byDependency, patternKey(parentOf(set), pattern))
 		for _, o := range candidates {
-			if route := o.(*v1alpha1.ApplicationRoute); route.Spec.TLSSecret == "" && slices.ContainsFunc(route.Spec.Hostnames, isCovered) {
+			if route := o.(*v1alpha1.ApplicationRoute); slices.ContainsFunc(route.Spec.Hostnames, isCovered) {
 				keys = append(keys, cache.MetaObjectToName(route))
 			}
 		}

@@ -2,7 +2,10 @@ package applicationroute
 
 import (
 	"errors"
+	"fmt"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -175,6 +178,54 @@ func TestListenerSetEnqueuesOnlyTheRoutesWhoseHostnamesItMatches(t *testing.T) {
 		expect("a route has attached")
 		f.server.Delete("listenersets", "gateways", "other")
 		expect("deleted", "sibling", "web")
+	})
+}
+
+// Each tenant can have a wildcard of its own, and the first list delivers all of them.
+func TestWildcardOfAListenerSetReadsOnlyTheRoutesThatItCovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const tenants, maxBytesPerSet = 1000, 2000
+		f := newWildcardFixture(t, "All")
+		var sets []*gatewayv1.ListenerSet
+		for n := range tenants {
+			route := f.route.DeepCopy()
+			route.Name, route.Spec.Hostnames = fmt.Sprint("tenant-", n), []string{fmt.Sprintf("www.tenant-%d.example.com", n)}
+			f.server.Put(t, "applicationroutes", route)
+			sets = append(sets, acceptedListenerSet(gatewayv1.Hostname("*."+route.Name+".example.com")))
+		}
+
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for _, set := range sets {
+			if got := f.controller.routesCoveredBy(set); len(got) != 1 {
+				t.Fatalf("%s: got the routes %v, want one", *set.Spec.Listeners[0].Hostname, got)
+			}
+		}
+		runtime.ReadMemStats(&after)
+
+		if got := (after.TotalAlloc - before.TotalAlloc) / tenants; got > maxBytesPerSet {
+			t.Errorf("got %d bytes for each ListenerSet, want at most %d", got, maxBytesPerSet)
+		}
+	})
+}
+
+func TestHostnameWithManyLabelsIsFoundByFewIndexKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, domain := newWildcardFixture(t, "All"), strings.Repeat("x.", 100)+"example.com"
+		f.route.Spec.Hostnames = []string{"a.b." + domain}
+		f.server.Put(t, "applicationroutes", f.route)
+
+		if got := f.controller.routes.GetIndexer().ListIndexFuncValues(byDependency); len(got) > 20 {
+			t.Errorf("got %d index keys, want at most 20", len(got))
+		}
+		for hostname, want := range map[string]int{
+			"a.b." + domain: 1, "*.b." + domain: 1, "*.x.example.com": 1, "*.com": 1,
+			"c.b." + domain: 0, "*.c." + domain: 0, "*.a.b." + domain: 0,
+		} {
+			if got := f.controller.routesCoveredBy(acceptedListenerSet(gatewayv1.Hostname(hostname))); len(got) != want {
+				t.Errorf("%s: got the routes %v, want %d", hostname, got, want)
+			}
+		}
 	})
 }
 
