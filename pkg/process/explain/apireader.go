@@ -113,11 +113,14 @@ const (
 	// listedPerSubject is how many objects a list may return for each object that was asked about.
 	listedPerSubject = 20
 	pageSize         = 500
+	// maxGetsAfterList is the highest number of objects that a list leaves to single reads. These
+	// run one after another, and the kubectl plugin waits for only a minute.
+	maxGetsAfterList = 25
 )
 
 // readObjects returns those objects with the given keys that exist. They must be in one namespace.
-// For more than a few keys, it first lists up to maxListed objects of the namespace. It gets the
-// remaining objects one by one, so its cost does not depend on the size of the namespace.
+// For more than a few keys, it first lists a part of the namespace (see listObjects). It gets the
+// remaining objects one by one.
 func (r *apiReader) readObjects(ctx context.Context, keys []cache.ObjectName, maxListed int) (map[cache.ObjectName]liveObject, error) {
 	clients, err := r.objectClients()
 	if err != nil {
@@ -148,8 +151,9 @@ func (r *apiReader) readObjects(ctx context.Context, keys []cache.ObjectName, ma
 }
 
 // listObjects looks for keys among the first maxListed objects of their namespace, rounded up to a
-// whole page. It also reports whether it has seen the whole namespace. It decodes one object at a
-// time, because the dynamic client would hold a whole page in memory.
+// whole page. It continues while more than maxGetsAfterList keys are missing. It also reports
+// whether it has seen the whole namespace. It decodes one object at a time, because the dynamic
+// client would hold a whole page in memory.
 func (r *apiReader) listObjects(ctx context.Context, client rest.Interface, keys []cache.ObjectName,
 	maxListed int) (map[cache.ObjectName]liveObject, bool, error) {
 	prefix := path.Join("/apis", r.Resource.Group, r.Resource.Version)
@@ -177,7 +181,7 @@ func (r *apiReader) listObjects(ctx context.Context, client rest.Interface, keys
 			}
 		})
 		isComplete = list.Continue == ""
-		if maxListed -= limit; maxListed <= 0 {
+		if maxListed -= limit; maxListed <= 0 && len(wanted)-len(objects) <= maxGetsAfterList {
 			return "", cmp.Or(decodeErr, readErr)
 		}
 		return list.Continue, cmp.Or(decodeErr, readErr)

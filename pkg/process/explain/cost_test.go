@@ -18,6 +18,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/steadwatch/steadwatch/pkg/controller"
+	"github.com/steadwatch/steadwatch/pkg/informer"
 )
 
 func TestExplainingOneObjectAllocatesTheSameAmongManyObjects(t *testing.T) {
@@ -96,16 +97,10 @@ func TestReadsFollowTheObjectsThatWereAskedFor(t *testing.T) {
 					subjects[n*(test.asked/test.changed)].ResourceVersion = "4"
 				}
 				s.live[strings.TrimSuffix(webPath, "/web")] = func(r *http.Request) any {
-					from, _ := strconv.Atoi(r.FormValue("continue"))
-					limit, _ := strconv.Atoi(r.FormValue("limit"))
-					to := min(from+limit, existing)
+					page := pageOf(s.cached, r)
 					requests++
-					objects += to - from
-					var metadata metav1.ListMeta
-					if to < existing {
-						metadata.Continue = strconv.Itoa(to)
-					}
-					return map[string]any{"kind": "WebAppList", "metadata": metadata, "items": s.cached[from:to]}
+					objects += len(page["items"].([]any))
+					return page
 				}
 
 				for _, text := range start(t, s).explainMany(t, "text", subjects) {
@@ -119,6 +114,53 @@ func TestReadsFollowTheObjectsThatWereAskedFor(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The plugin gives up after a minute without a response, and a namespace is answered as a whole.
+func TestManyChangedObjectsAreNotReadOneByOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const existing, asked, latency = 3000, 100, time.Second
+		s := setup{live: map[string]any{}, options: informer.Options{IdleTimeout: time.Hour}}
+		var subjects []subject
+		for n := range existing {
+			app := webApp(fmt.Sprint("web-", n), ready)
+			s.cached = append(s.cached, app)
+			if n >= existing-asked {
+				subjects = append(subjects, subject{cache.MetaObjectToName(app), "4", true})
+				s.live[strings.TrimSuffix(webPath, "web")+app.Name] = func() any {
+					time.Sleep(latency)
+					return app
+				}
+			}
+		}
+		s.live[strings.TrimSuffix(webPath, "/web")] = func(r *http.Request) any {
+			time.Sleep(latency)
+			return pageOf(s.cached, r)
+		}
+		f := start(t, s)
+		started := time.Now()
+
+		for _, text := range f.explainMany(t, "text", subjects) {
+			if !strings.HasPrefix(text, "converged: ") || strings.Contains(text, "API server") {
+				t.Fatalf("got\n%s\nwant converged, without a warning", text)
+			}
+		}
+		if got, want := time.Since(started), 6*latency; got != want {
+			t.Errorf("the request took %s, want %s for the six pages of the namespace", got, want)
+		}
+	})
+}
+
+// pageOf returns the page of a list of WebApps that r asks for.
+func pageOf(apps []any, r *http.Request) map[string]any {
+	from, _ := strconv.Atoi(r.FormValue("continue"))
+	limit, _ := strconv.Atoi(r.FormValue("limit"))
+	to := min(from+limit, len(apps))
+	var metadata metav1.ListMeta
+	if to < len(apps) {
+		metadata.Continue = strconv.Itoa(to)
+	}
+	return map[string]any{"kind": "WebAppList", "metadata": metadata, "items": apps[from:to]}
 }
 
 // leastBytesAllocated returns the lowest number of bytes that one of several calls to f allocates.
