@@ -78,6 +78,13 @@ func (r *apiReader) queryLive(ctx context.Context, subjects []subject) map[cache
 	maps.DeleteFunc(objects, func(key cache.ObjectName, live liveObject) bool {
 		return results[key].Verdict != "" || live.podSelector == ""
 	})
+	// The cache is current for these objects. That refutes an earlier finding about the cache, even
+	// if the query of their pods fails.
+	for key := range objects {
+		if o := r.object(key); o != nil && r.rememberedLive(key, o).Stage == atCache {
+			r.rememberLive(key, o, diagnosis{})
+		}
+	}
 	maps.Copy(results, r.queryPods(ctx, namespace, objects))
 	return results
 }

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -35,6 +36,32 @@ func TestAFindingStaysUntilAQueryRefutesIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAReadRefutesAStaleCacheAlthoughTheListOfPodsFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		app, old, other := webApp("web", ready), webApp("web", ready), webApp("other", ready)
+		old.ResourceVersion = "4"
+		f := start(t, setup{cached: []any{other, old}, live: map[string]any{webPath: app}})
+		// The cache catches up after the comparison, while the request waits for the pods of the other object.
+		f.server.responses[podsPath] = func() any {
+			f.server.list = []any{other, app}
+			f.informer.Confirm()
+			return noResponse{}
+		}
+		texts := f.explainMany(t, "text", []subject{{cache.MetaObjectToName(app), "5", true}, {cache.MetaObjectToName(other), "5", true}})
+		if !strings.Contains(texts[0], "it has missed the latest change") {
+			t.Fatalf("got\n%s\nwant a missed change", texts[0])
+		}
+		f.server.responses[podsPath] = errForbidden
+
+		explained := f.explainWeb(t)
+		listed := getJSON[pageData](t, f.handler, "/debug/pipeline").Verdicts
+
+		if explained.Verdict != converged || listed[converged] != 2 {
+			t.Errorf("got\n%s\nand the verdicts %v on the page, want converged", explained, listed)
+		}
+	})
 }
 
 func TestHealthyObjectsDoNotDisplaceAFinding(t *testing.T) {
