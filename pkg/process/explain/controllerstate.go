@@ -137,7 +137,9 @@ func (t *addedTarget) newSnapshot(statusOf func(*informer.Informer) (informer.St
 		}
 	}
 	// A process that has just started has not seen the Lease yet.
-	if s.standby.Verdict == broken && slices.ContainsFunc(s.watches, func(w watchStatus) bool { return w.Syncing }) {
+	isSyncing := slices.ContainsFunc(s.watches, func(w watchStatus) bool { return w.Syncing })
+	hasError := slices.ContainsFunc(s.watches, func(w watchStatus) bool { return w.Error != "" })
+	if s.standby.Verdict == broken && isSyncing && !hasError {
 		s.standby = diagnoseStart(atLeader)
 	}
 	activity := t.Queue.Activity()

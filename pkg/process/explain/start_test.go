@@ -55,3 +55,28 @@ func TestAControllerIsStartingUntilItsFirstListFailsOrHangs(t *testing.T) {
 		})
 	}
 }
+
+func TestASlowListDoesNotHideAFailedOneWithoutALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		responses := map[string]any{podsPath: errForbidden, "/api/v1/namespaces/test/pods": noResponse{}}
+		config := &rest.Config{Host: "http://apiserver", Transport: &apiServer{responses: responses}}
+		target := Target{Resource: corev1.SchemeGroupVersion.WithResource("pods"), Queue: newQueue(t, "pod")}
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		for _, namespace := range []string{"prod", "test"} {
+			pods, err := informer.New[*corev1.Pod](config, target.Resource, informer.Options{Namespace: namespace})
+			if err != nil {
+				t.Fatal(err)
+			}
+			running.Go(func() { pods.RunWithContext(t.Context()) })
+			target.Informers = append(target.Informers, pods)
+		}
+		handler := newHandler(t, config, startElector(t, ""), target)
+
+		got := getJSON[overview](t, handler, "/debug/pipeline")
+
+		if got.Standby.Verdict != broken || !strings.Contains(got.Unlisted.Why, "access denied") {
+			t.Errorf("got %q for the leader and %q for the list, want no leader and the refusal", got.Standby.Why, got.Unlisted.Why)
+		}
+	})
+}
