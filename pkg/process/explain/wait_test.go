@@ -100,6 +100,30 @@ func TestAnObjectIsNotConvergedWhileItsKeyHasWaitedLong(t *testing.T) {
 	}
 }
 
+// An object can become Ready while its pods are listed. The finding then belongs to the Ready version.
+func TestAFindingAboutAPodDoesNotLetAWaitingObjectConverge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		app, old := webApp("web", ready), webApp("web", notReady)
+		old.ResourceVersion = "4"
+		f := start(t, setup{cached: []any{old}, live: map[string]any{webPath: old}, options: informer.Options{IdleTimeout: time.Hour}})
+		f.server.responses[podsPath] = func() any {
+			f.server.list = []any{app}
+			f.informer.Confirm()
+			time.Sleep(2 * time.Second)
+			return podList(pod("web-1", runningUnready))
+		}
+		if d := f.explainWeb(t); d.Verdict != converged {
+			t.Fatalf("got\n%s\nwant converged before the wait", d)
+		}
+		f.queue.Add(cache.MetaObjectToName(app))
+		time.Sleep(time.Minute)
+
+		if d := getJSON[pageData](t, f.handler, "/debug/pipeline").Objects[0]; !strings.Contains(d.Why, "has waited for a worker") {
+			t.Errorf("got\n%s\nwant the wait", d)
+		}
+	})
+}
+
 // runWorkers runs the workers until the test ends. Each reconcile succeeds after the given duration.
 func (f *fixture) runWorkers(t *testing.T, takes time.Duration) {
 	reconcile := func(context.Context, cache.ObjectName) (controller.Result, error) {
