@@ -29,4 +29,7 @@
 //
 // A restored object that is deleted before it has written its UID to the resource leaves that
 // resource behind.
+//
+// The finalizer and the Record are written after the search, and only to the version of the object
+// that was passed to Find. An object that changes during every search therefore makes no progress.
 package external

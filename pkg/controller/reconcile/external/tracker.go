@@ -122,7 +122,15 @@ func (t *Tracker[T]) Find(ctx context.Context, o T) (T, Found, error) {
 		t.config.Events.Eventf(o, corev1.EventTypeNormal, "EarlierResource",
 			"Found the resource %s of an earlier object with this name", status.Sanitize(resource.ID))
 	}
-	return o, Found{ID: resource.ID, NeedsTags: resource.Tags != t.tags(o) || resource.ID != t.record(o).ID}, nil
+	found := Found{ID: resource.ID, NeedsTags: resource.Tags != t.tags(o)}
+	if !found.NeedsTags && resource.ID != t.record(o).ID {
+		// Write has not stored the ID. A second call would not help if o changes during every call.
+		o, err = t.store(ctx, o, Record{UID: o.GetUID(), ID: resource.ID, LastWrite: t.record(o).LastWrite})
+		if err != nil {
+			return o, Found{}, err
+		}
+	}
+	return o, found, nil
 }
 
 // Write stores the time in the status of o, calls write, and stores the ID that write returns. The
@@ -131,7 +139,8 @@ func (t *Tracker[T]) Find(ctx context.Context, o T) (T, Found, error) {
 // of o, even with an error.
 //
 // If o is stale, Write returns a Conflict without calling write. If write fails, the error delays
-// the retry until the Window has passed.
+// the retry until the Window has passed. If o changes during the call, Write returns a Conflict,
+// and Find stores the ID after the Window.
 func (t *Tracker[T]) Write(ctx context.Context, o T, write func(context.Context, Tags) (id string, _ error)) (T, error) {
 	if t.remainingWindow(o) > 0 || o.GetDeletionTimestamp() != nil || !t.hasFinalizer(o) {
 		return o, errors.New("write the external resource: call Write at most once, after Find has returned neither an error nor a Wait")

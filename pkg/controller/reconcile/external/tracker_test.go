@@ -117,7 +117,7 @@ func TestWhichResourcesBelongToAnObject(t *testing.T) {
 		"none":                 {},
 		"its own":              {resources: list{own}, recordedID: "a", want: external.Found{ID: "a"}, wantDeleted: "a"},
 		"found by both tags":   {resources: list{own, own}, recordedID: "a", want: external.Found{ID: "a"}, wantDeleted: "a"},
-		"the answer was lost":  {resources: list{own}, want: external.Found{ID: "a", NeedsTags: true}, wantDeleted: "a"},
+		"the answer was lost":  {resources: list{own}, want: external.Found{ID: "a"}, wantDeleted: "a"},
 		"only the UID":         {resources: list{uidOnly}, want: external.Found{ID: "b", NeedsTags: true}, wantDeleted: "b"},
 		"an earlier object's":  {resources: list{earlier}, want: external.Found{ID: "a", NeedsTags: true}},
 		"an inexact search":    {resources: list{resource("c", identity+"x", "other"), resource("d", "", "")}},
@@ -208,4 +208,36 @@ func TestObjectThatNeverReachedTheSystemGetsNoFinalizer(t *testing.T) {
 		}
 		status.Set(&d.Status.Conditions, d.Generation, status.Combine(children, err))
 	}
+}
+
+func TestObjectThatChangesDuringEveryCallGetsItsID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var resources []external.Resource
+		d, client, calls := newDisk(""), &diskClient{}, 0
+		config := newConfig(client)
+		config.Search = func(context.Context, external.Tags) ([]external.Resource, error) { return resources, nil }
+		tracker, err := external.NewTracker(config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 5 {
+			var found external.Found
+			client.err = nil // each reconcile starts with the latest version
+			if d, found, err = tracker.Find(t.Context(), d); err != nil || found.Wait > 0 {
+				t.Fatalf("got %+v and %v, want neither a Wait nor an error", found, err)
+			}
+			if found.ID == "" || found.NeedsTags {
+				d, _ = tracker.Write(t.Context(), d, func(_ context.Context, tags external.Tags) (string, error) {
+					calls++
+					resources = []external.Resource{{ID: "a", Tags: tags}}
+					client.err = apierrors.NewConflict(disks, "data", errors.New("modified"))
+					return "a", nil
+				})
+			}
+			time.Sleep(window + time.Second)
+		}
+		if d.Status.Record.ID != "a" || calls != 1 {
+			t.Errorf("got the ID %q after %d calls, want a after one call", d.Status.Record.ID, calls)
+		}
+	})
 }
