@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -90,6 +91,33 @@ func TestHandleRefusesBadRequests(t *testing.T) {
 		recorder := httptest.NewRecorder()
 		if Handle(recorder, test.request); recorder.Code != test.want {
 			t.Errorf("%s: got the status %d and %q, want %d", name, recorder.Code, recorder.Body, test.want)
+		}
+	}
+}
+
+func TestDeepValueBesideAMisfitIsNotParsedForEachLevel(t *testing.T) {
+	moves := versionMoves{"v2": {{From: field{[]string{"spec", "a"}, 1}, To: field{[]string{"spec", "b", "c"}, 2}}}}
+	path, err := moves.webhookPath()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const depth, size = 1000, 100_000
+	nested := func(leaf string) string { return strings.Repeat(`{"k":`, depth) + leaf + strings.Repeat("}", depth) }
+	long := `"` + strings.Repeat("x", size) + `"`
+	for leaf, isEmpty := range map[string]bool{
+		"{" + long + ":{}}": true, `{"x":{},"y":{"z":{}}}`: true,
+		long: false, `{"x":{},"y":null}`: false, `{"x":[]}`: false, `{"x":{},"y":0}`: false,
+	} {
+		want := `{"a":1,"b":{"k":` + nested(leaf) + "}}"
+		if isEmpty {
+			want = `{"a":1,"b":7}`
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		got := convertSpec(t, path, "v2", "v1", `{"b":{"c":[["not an object: spec.b","7","1",0]],"k":`+nested(leaf)+"}}")
+		runtime.ReadMemStats(&after)
+		if allocated := after.TotalAlloc - before.TotalAlloc; got != want || allocated > 100*size {
+			t.Errorf("%.20s: got %.40s with %d allocated bytes, want %.40s with at most %d", leaf, got, allocated, want, 100*size)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package conversion
 
 import (
+	"bytes"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 )
@@ -59,12 +60,29 @@ func (v *value) asList() []*value {
 
 // isEmpty reports whether v is an object that contains nothing but empty objects.
 func (v *value) isEmpty() bool {
-	for _, member := range v.asObject() {
+	if v == nil {
+		return false
+	}
+	for _, member := range v.members {
 		if !member.isEmpty() {
 			return false
 		}
 	}
-	return v.asObject() != nil
+	return v.members != nil || hasOnlyObjects(v.raw)
+}
+
+// hasOnlyObjects reports whether raw and all values in it are objects. It reads raw once, whereas
+// asObject would read a nested value again for each of its parents.
+func hasOnlyObjects(raw jsontext.Value) bool {
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(raw), lenient)
+	for isValue := true; isValue || decoder.StackDepth() > 0; {
+		token, err := decoder.ReadToken()
+		if err != nil || (isValue && token.Kind() != '{') {
+			return false
+		}
+		isValue = token.Kind() == '"' // a value follows each name
+	}
+	return true
 }
 
 // encode returns v as JSON. It cannot fail, because every raw value has been validated.
