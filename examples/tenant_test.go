@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,8 +12,11 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
@@ -152,4 +156,56 @@ func TestTenantsAreUnknownSoonAfterTheLimitIfBillingHangs(t *testing.T) {
 		expectAll(limit, metav1.ConditionTrue)
 		expectAll(poll+5*time.Minute, metav1.ConditionUnknown)
 	})
+}
+
+// hookedAccounts calls a function during each read.
+type hookedAccounts struct {
+	billing.Accounts
+	duringRead func()
+}
+
+func (a hookedAccounts) IsOpen(ctx context.Context, name string) (bool, error) {
+	a.duringRead()
+	return a.Accounts.IsOpen(ctx, name)
+}
+
+// newBusyTenantFixture returns a fixture with one new Tenant, which changes during each read of the billing system.
+func newBusyTenantFixture(t *testing.T, change func(*api.Tenant)) (f *fixture) {
+	tenant := &api.Tenant{ObjectMeta: objectMeta("")}
+	tenant.ResourceVersion = "1"
+	f = newFixture(t, func(c clients, scope *shared.Scope, queue *controller.Queue) (manager.Controller, error) {
+		c.billing = hookedAccounts{c.billing, func() {
+			tenant.ResourceVersion += "0"
+			change(tenant)
+			f.AddToCache(tenantResource, tenant)
+		}}
+		return c.setUpTenant(scope, queue)
+	}, tenantResource, tenant)
+	f.example.PrependReactor("patch", "tenants", func(action clienttesting.Action) (bool, runtime.Object, error) {
+		isStale := !strings.Contains(string(action.(clienttesting.PatchAction).GetPatch()), `"`+tenant.ResourceVersion+`"`)
+		return isStale, nil, apierrors.NewConflict(tenantResource.GroupResource(), tenant.Name, nil)
+	})
+	return f
+}
+
+func TestTenantThatChangesDuringEveryReadGetsItsAccount(t *testing.T) {
+	f := newBusyTenantFixture(t, func(tenant *api.Tenant) { tenant.Annotations = map[string]string{"seen": tenant.ResourceVersion} })
+	for range 5 {
+		if _, _ = f.Reconcile(t.Context(), f.key); f.billing.opened > 0 {
+			return
+		}
+	}
+	t.Error("got no account after 5 reconciles, want one")
+}
+
+func TestTenantIsNotProvisionedWithTheQuotasOfAnotherSpec(t *testing.T) {
+	for name, change := range map[string]func(*api.Tenant){
+		"edited":        func(tenant *api.Tenant) { tenant.Generation++ },
+		"created again": func(tenant *api.Tenant) { tenant.UID = "other" },
+	} {
+		f := newBusyTenantFixture(t, change)
+		if _, err := f.Reconcile(t.Context(), f.key); !apierrors.IsConflict(err) || f.billing.opened > 0 {
+			t.Errorf("%s: got %v and %d calls of Open, want a Conflict and none", name, err, f.billing.opened)
+		}
+	}
 }
