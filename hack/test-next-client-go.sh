@@ -25,5 +25,5 @@ go mod tidy
 
 # Leave out the two controllers. They import pkg/generated, which compiles with only one version of
 # client-go.
-packages=$(go list ./pkg/{internal,informer,canary,controller,process,manager,testing}/... | grep -vE '/(webapp|applicationroute)$')
+packages=$(go list ./pkg/{internal,informer,canary,conversion,controller,process,manager,testing}/... | grep -vE '/(webapp|applicationroute)$')
 hack/goenv.sh go test -tags nextclientgo -count=1 -vet=off -timeout 30m -p 4 -parallel 8 $packages "$@"
