@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -43,10 +44,12 @@ func TestAReadRefutesAStaleCacheAlthoughTheListOfPodsFails(t *testing.T) {
 		app, old, other := webApp("web", ready), webApp("web", ready), webApp("other", ready)
 		old.ResourceVersion = "4"
 		f := start(t, setup{cached: []any{other, old}, live: map[string]any{webPath: app}})
-		// The cache catches up after the comparison, while the request waits for the pods of the other object.
+		f.server.list = []any{other, app}
+		// The watch catches up after the comparison, while the request waits for the pods of the other object.
 		f.server.responses[podsPath] = func() any {
-			f.server.list = []any{other, app}
-			f.informer.Confirm()
+			if err := json.NewEncoder(f.server.watch.Load()).Encode(map[string]any{"type": "MODIFIED", "object": app}); err != nil {
+				t.Error(err)
+			}
 			return noResponse{}
 		}
 		texts := f.explainMany(t, "text", []subject{{cache.MetaObjectToName(app), "5", true}, {cache.MetaObjectToName(other), "5", true}})

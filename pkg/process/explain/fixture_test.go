@@ -86,11 +86,13 @@ var (
 	errForbidden   = &apierrors.StatusError{ErrStatus: metav1.Status{Status: "Failure", Code: 403, Message: "access denied"}}
 )
 
-// apiServer is an http.RoundTripper with fixed responses. Its watches deliver nothing.
+// apiServer is an http.RoundTripper with fixed responses. Its watches deliver only what a test writes to watch.
 type apiServer struct {
 	list      []any          // the response to a list of WebApps
 	responses map[string]any // by path: an object, a function, a *StatusError or noResponse; the default is NotFound, or no pods
 	lists     atomic.Int32   // how many lists of WebApps it has served
+
+	watch atomic.Pointer[io.PipeWriter] // the latest watch
 }
 
 // noResponse lets a request time out.
@@ -99,6 +101,7 @@ type noResponse struct{}
 func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Query().Has("watch") {
 		events, writer := io.Pipe()
+		s.watch.Store(writer)
 		context.AfterFunc(r.Context(), func() { writer.Close() })
 		return &http.Response{StatusCode: http.StatusOK, Body: events}, nil
 	}
