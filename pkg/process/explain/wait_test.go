@@ -106,9 +106,12 @@ func TestAFindingAboutAPodDoesNotLetAWaitingObjectConverge(t *testing.T) {
 		app, old := webApp("web", ready), webApp("web", notReady)
 		old.ResourceVersion = "4"
 		f := start(t, setup{cached: []any{old}, live: map[string]any{webPath: old}, options: informer.Options{IdleTimeout: time.Hour}})
-		f.server.responses[podsPath] = func() any {
+		becomeReady := sync.OnceFunc(func() { // The pods are listed by two concurrent requests.
 			f.server.list = []any{app}
 			f.informer.Confirm()
+		})
+		f.server.responses[podsPath] = func() any {
+			becomeReady()
 			time.Sleep(2 * time.Second)
 			return podList(pod("web-1", runningUnready))
 		}
