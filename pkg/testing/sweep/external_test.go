@@ -28,6 +28,10 @@ func sweepQuickly(t *testing.T, s sweep.Scenario, runs string) (*sweep.Report, e
 	t.Helper()
 	s.ControlPlane, s.Baselines = plane.ForTest(t), 2
 	s.Settle, s.Timeout = time.Second, 3*time.Second
+	if s.External != nil && len(s.External.StateCommand) > 0 {
+		// The command runs before and after each call, and a step must end within three times the timeout.
+		s.Timeout = 10 * time.Second
+	}
 	return sweep.Run(t.Context(), s, sweep.Options{Only: regexp.MustCompile(runs), Verbose: true})
 }
 

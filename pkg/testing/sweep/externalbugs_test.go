@@ -79,7 +79,12 @@ func TestCorrectOperators(t *testing.T) {
 			t.Parallel()
 			s := newScenario(t)
 			s.ControlPlane, s.Baselines = plane.ForTest(t), 2
-			only := regexp.MustCompile("^step[12]-lost-after-(create-external-[a-z]+-shop|external-POST-databases)$")
+			calls := "create-external-[a-z]+-shop|external-POST-databases"
+			if name == "asynchronous" || name == "redirecting" {
+				// Chance decides whether the database appears during a later call, so a fault there may never be injected.
+				calls = "external-POST-databases"
+			}
+			only := regexp.MustCompile("^step[12]-lost-after-(" + calls + ")$")
 			report, err := sweep.Run(t.Context(), s, sweep.Options{Only: only})
 			expect(t, report, err, "0 of ", "known failures: 0, not tested: 0.")
 		})
