@@ -195,10 +195,6 @@ func TestSweepFindsDuplicateChildrenOnlyWithoutReadYourWrites(t *testing.T) {
 					{Patch: foo + "spec: {deploymentName: www}}", NoFaults: true}, // only causes another reconcile
 				},
 			}
-			if test.wantDuplicate {
-				// A short timeout can cause a false finding, but cannot hide a real finding.
-				scenario.Timeout = 3 * time.Second
-			}
 
 			report, err := sweep.Run(t.Context(), scenario, sweep.Options{Only: regexp.MustCompile(test.runs)})
 
