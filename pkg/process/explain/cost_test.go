@@ -163,11 +163,12 @@ func pageOf(apps []any, r *http.Request) map[string]any {
 	return map[string]any{"kind": "WebAppList", "metadata": metadata, "items": apps[from:to]}
 }
 
-// leastBytesAllocated returns the lowest number of bytes that one of several calls to f allocates.
-// The minimum leaves out what other goroutines allocate, and the refilling of pools.
+// leastBytesAllocated returns the lowest number of bytes that one of many calls to f allocates.
+// The minimum leaves out what other goroutines allocate, and the refilling of pools. With the race
+// detector, pools drop items at random, so that most calls have to refill one.
 func leastBytesAllocated(f func()) uint64 {
 	least := ^uint64(0)
-	for range 20 {
+	for range 200 {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		f()
