@@ -11,6 +11,7 @@ import (
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
@@ -22,6 +23,7 @@ import (
 
 	"github.com/steadwatch/steadwatch/pkg/informer"
 	"github.com/steadwatch/steadwatch/pkg/informer/shared"
+	"github.com/steadwatch/steadwatch/pkg/testing/poll"
 	"github.com/steadwatch/steadwatch/test/e2e"
 )
 
@@ -65,10 +67,15 @@ func (u *unwatched) wantReads(write string, err error, want int32) {
 	u.Check("the reads after "+write, e2e.Equal(u.reads.Swap(0), want))
 }
 
-func mustGet[T informer.Type](u *unwatched, from *shared.Informer[T], name string) T {
+// mustGet returns the first version that Get provides. Get fails for a while if the read after a write is slow.
+func mustGet[T informer.Type](u *unwatched, from *shared.Informer[T], name string) (o T) {
 	u.Helper()
-	o, err := from.Get(cache.NewObjectName(u.Namespace, name))
-	u.Must(err)
+	poll.Eventually(u, "the read after the write", func() (err error) {
+		if o, err = from.Get(cache.NewObjectName(u.Namespace, name)); apierrors.IsNotFound(err) {
+			u.Fatal(err)
+		}
+		return err
+	})
 	return o
 }
 
