@@ -87,14 +87,19 @@ func TestErrorsThatAreJoinedInALoopCostLinearMemory(t *testing.T) {
 				err = test.join(err, fmt.Errorf("apply the child %04d: the connection was refused", n))
 			}
 			err = test.wrap(err)
+			// With the race detector, pools drop items at random, so that only the mean of several calls is steady.
+			const calls = 10
+			var state status.State
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			state := status.FromError(err)
+			for range calls {
+				state = status.FromError(err)
+			}
 			runtime.ReadMemStats(&after)
 			if got := strings.Count(state.String(), "refused"); got != children {
 				t.Errorf("%s: got %d errors in the message, want %d", name, got, children)
 			}
-			return after.TotalAlloc - before.TotalAlloc
+			return (after.TotalAlloc - before.TotalAlloc) / calls
 		}
 		// Quadratic growth would give a factor of 100. The margin covers the steps in which slices grow.
 		if few, many := allocated(50), allocated(500); many > 20*few {
