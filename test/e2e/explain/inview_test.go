@@ -66,10 +66,14 @@ func (p stillPage) checkMissingName() {
 	p.until("no diagnosis", "document.querySelector('aside').hidden")
 	p.untilInView("#count")
 
-	p.find("jo")
-	p.press(kb.Enter)
-	p.shows("aside", "No object has that name. This is the best match.", "job has failed")
-	p.untilInView("#similar")
+	// The diagnosis is taller than a phone's window. It arrives after the first Enter, and is complete before the second.
+	for range 2 {
+		p.find("jo")
+		p.press(kb.Enter)
+		p.until("the focus on the diagnosis", "document.activeElement.matches('aside')")
+		p.shows("aside", "No object has that name. This is the best match.", "job has failed")
+		p.untilInView("#similar")
+	}
 }
 
 // checkFindStaysInPlace types texts for which the diagnosis is tall, short or absent, and the list is long, short or empty.

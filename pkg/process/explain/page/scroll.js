@@ -9,9 +9,10 @@ function isInView(element) {
   return [top + 1, bottom - 1].every(y => element.contains(document.elementFromPoint(left + width / 2, y)))
 }
 
-// reveal scrolls no more than is needed to show the element, or as much of it as fits.
+// reveal scrolls no more than is needed to show the element. If it does not fit, reveal shows its beginning.
 export function reveal(element) {
   if (!isInView(element)) element.scrollIntoView({block: 'nearest'})
+  if (!isInView(element)) element.scrollIntoView({block: 'start'})
 }
 
 // watched returns the element that the user is looking at, as far as the focus tells.
