@@ -11,7 +11,6 @@ import (
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
@@ -67,11 +66,13 @@ func (u *unwatched) wantReads(write string, err error, want int32) {
 	u.Check("the reads after "+write, e2e.Equal(u.reads.Swap(0), want))
 }
 
-// mustGet returns the first version that Get provides. Get fails for a while if the read after a write is slow.
+// mustGet returns the cached object. It waits only while the informer is still reading the result
+// of a write. Any other error fails the test.
 func mustGet[T informer.Type](u *unwatched, from *shared.Informer[T], name string) (o T) {
 	u.Helper()
 	poll.Eventually(u, "the read after the write", func() (err error) {
-		if o, err = from.Get(cache.NewObjectName(u.Namespace, name)); apierrors.IsNotFound(err) {
+		o, err = from.Get(cache.NewObjectName(u.Namespace, name))
+		if err != nil && !strings.Contains(err.Error(), "the result of a write has not been read yet") {
 			u.Fatal(err)
 		}
 		return err
